@@ -2,6 +2,7 @@ package box
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -146,7 +147,8 @@ func unitCommand(c command.Cli) *cobra.Command {
 			if r.Container.HostConfig.AutoRemove {
 				return errors.New("cannot generate a unit for a container with --rm: write a .container file in /etc/containers/systemd")
 			}
-			_, err = io.WriteString(c.Out(), quadlet.Existing(r.Container.Name[1:], r.Container.Config.Image, string(r.Container.HostConfig.RestartPolicy.Name)))
+			stopSeconds := cmp.Or(r.Container.Config.StopTimeout, new(0))
+			_, err = io.WriteString(c.Out(), quadlet.Existing(r.Container.Name[1:], r.Container.Config.Image, string(r.Container.HostConfig.RestartPolicy.Name), *stopSeconds))
 			return err
 		},
 	}

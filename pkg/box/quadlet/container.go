@@ -1,238 +1,170 @@
 package quadlet
 
 import (
-	"errors"
 	"fmt"
-	slashpath "path"
 	"slices"
+	"strconv"
 	"strings"
+
+	"github.com/corebox-os/corebox/pkg/box/commandline"
 )
 
+// UnitLabel is the label of a container that has the name of its unit, such as web.service. It is podman's.
+const UnitLabel = "PODMAN_SYSTEMD_UNIT"
+
 func containerOptions() []option {
+	one, each, list, pairs := (*draft).one, (*draft).each, (*draft).list, (*draft).pairs
 	return []option{
 		{"HostName", "--hostname", one}, {"WorkingDir", "--workdir", one},
-		{"Environment", "--env", words}, {"EnvironmentFile", "--env-file", path},
-		{"Label", "--label", words}, {"Annotation", "--annotation", words},
-		{"PublishPort", "--publish", each}, {"ExposeHostPort", "--expose", each}, {"IP", "--ip", one}, {"IP6", "--ip6", one}, {"NetworkAlias", "--network-alias", each},
-		{"DNS", "--dns", each}, {"DNSOption", "--dns-option", each}, {"DNSSearch", "--dns-search", each}, {"AddHost", "--add-host", each},
-		{"Tmpfs", "--tmpfs", each}, {"ReadOnly", "--read-only", yes}, {"ShmSize", "--shm-size", one},
-		{"AddCapability", "--cap-add", words}, {"DropCapability", "--cap-drop", words}, {"NoNewPrivileges", "--security-opt=no-new-privileges", yes},
-		{"SeccompProfile", "--security-opt=seccomp=", one}, {"UserNS", "--userns", one}, {"GroupAdd", "--group-add", each},
-		{"Memory", "--memory", one}, {"PidsLimit", "--pids-limit", one}, {"Ulimit", "--ulimit", each}, {"Sysctl", "--sysctl", words},
-		{"RunInit", "--init", yes}, {"StopSignal", "--stop-signal", one}, {"StopTimeout", "--stop-timeout", one},
-		{"LogDriver", "--log-driver", one}, {"LogOpt", "--log-opt", each},
+		{"Environment", "--env", pairs}, {"Label", "--label", pairs}, {"Annotation", "--annotation", pairs},
+		{"PublishPort", "--publish", each}, {"ExposeHostPort", "--expose", each}, {"IP", "--ip", one}, {"IP6", "--ip6", one},
+		{"DNS", "--dns", each}, {"DNSOption", "--dns-option", each}, {"DNSSearch", "--dns-search", each},
+		{"ReadOnly", "--read-only", nil}, {"ShmSize", "--shm-size", one}, {"AddDevice", "--device", list},
+		{"AddCapability", "--cap-add", list}, {"DropCapability", "--cap-drop", list}, {"NoNewPrivileges", "--security-opt=no-new-privileges", nil},
+		{"SeccompProfile", "--security-opt=seccomp=", one}, {"AppArmor", "--security-opt=apparmor=", one},
+		{"UserNS", "--userns", one}, {"GroupAdd", "--group-add", each},
+		{"Memory", "--memory", one}, {"PidsLimit", "--pids-limit", one}, {"Ulimit", "--ulimit", each}, {"Sysctl", "--sysctl", list},
+		{"RunInit", "--init", nil}, {"StopSignal", "--stop-signal", one}, {"StopTimeout", "--stop-timeout", one},
+		{"LogDriver", "--log-driver", one}, {"LogOpt", "--log-opt", list},
 		{"HealthInterval", "--health-interval", one}, {"HealthRetries", "--health-retries", one}, {"HealthTimeout", "--health-timeout", one},
 		{"HealthStartPeriod", "--health-start-period", one}, {"HealthStartupInterval", "--health-start-interval", one},
+		{"HealthOnFailure", "--annotation=" + healthAction + "=", one}, {"AutoUpdate", "--label=io.containers.autoupdate=", one},
 	}
 }
+
+const containerKeys = `Image Exec Entrypoint EnvironmentFile Network NetworkAlias AddHost Volume Mount Tmpfs ReadOnlyTmpfs Timezone User Group
+	Notify ReloadCmd ReloadSignal HealthCmd Pull Secret AuthFile CgroupsMode EnvironmentHost HttpProxy ImageVolume Retry RetryDelay
+	SecurityLabelDisable SecurityLabelFileType SecurityLabelLevel SecurityLabelNested SecurityLabelType`
 
 // container starts one that the engine keeps. The service's own process follows it: when the
 // engine is replaced by an update, both go on.
-func container(d *draft, k kind) error {
-	name := d.last(k.section, "ContainerName")
-	if name == "" {
-		name = "systemd-%N"
-		if strings.Contains(d.stem(), "@") {
-			name = "systemd-%p_%i"
-		}
-	}
-	image, err := d.image(d.last(k.section, "Image"))
-	if err != nil {
-		return err
-	}
-	client, err := d.client(k)
-	if err != nil {
-		return err
-	}
-	d.command = append(client, "run", "--detach", "--name", name)
-	for _, step := range []func(*draft, kind) error{networks, mounts, user, devices, health, pull, scratch, secrets} {
-		if err := step(d, k); err != nil {
-			return err
-		}
-	}
-	if err := d.add(k); err != nil {
-		return err
-	}
+func container(d *draft) {
+	name, source := objectName(d.File), d.required("Image")
+	image := imageName(d.object(source, source.value, "image", "build"))
+	client := d.client()
+	d.environment()
+	d.networks()
+	d.mounts()
+	d.user()
+	d.health()
+	d.secrets()
+	d.pull(client, image)
+	arguments := append(d.entrypoint(), d.command("Exec")...)
+	d.runArguments()
+	// These depend on the options so far.
+	d.hosts()
+	d.scratch()
 	d.limits()
-	if _, err := d.yes(k.section, "SecurityLabelDisable"); err != nil {
-		return err
-	}
-	if update := d.last(k.section, "AutoUpdate"); update != "" {
-		d.command = append(d.command, "--label", "io.containers.autoupdate="+update)
-	}
-	command := d.all(k.section, "Exec")
-	arguments, err := split(strings.Join(command[max(0, len(command)-1):], ""))
-	if err != nil {
-		return fmt.Errorf("Exec=: %w", err)
-	}
-	before, err := d.entrypoint(k)
-	if err != nil {
-		return err
-	}
-	remove := join([]string{box, "rm", "--force", "--volumes", name})
-	d.own = append(d.own, Follow(name)...)
-	if d.last("Service", "Type") != "oneshot" { // whose start lasts as long as the container
-		d.own = append(d.own, "TimeoutStartSec=900") // the image may have to be pulled
-	}
-	d.own = append(d.own, "ExecStartPre=-"+remove, "ExecStartPre="+join(slices.Concat(d.command, []string{image}, before, arguments)), "ExecStopPost=-"+remove)
-	return errors.Join(d.reload(k, name), d.notify(k, name))
+	d.timeouts()
+
+	run := slices.Concat(d.wrapper, client, []string{"run", "--detach", "--name", name, "--label", UnitLabel + "=%n"}, d.options, []string{image}, arguments)
+	remove := []string{"-" + box, "rm", "--force", "--volumes", name}
+	d.exec("ExecStartPre", remove...)
+	d.exec("ExecStartPre", run...)
+	hasOwnStop := len(d.all("Service", "ExecStop")) > 0
+	d.own = append(d.own, follow(name, hasOwnStop)...)
+	// systemd skips ExecStop= after a failed start or a failed command of the file. The container still gets its time to stop.
+	d.exec("ExecStopPost", "-"+box, "stop", name)
+	d.exec("ExecStopPost", remove...)
+	d.reload(name)
+	d.notify(name)
 }
 
 // Follow is the part of a service that stays with a container that runs, and stops it.
-func Follow(container string) []string {
+func Follow(container string) []string { return follow(container, false) }
+
+func follow(container string, mayBeGone bool) []string {
+	stop := join([]string{box, "stop", container})
+	if mayBeGone {
+		stop = "-" + stop
+	}
 	return []string{
 		"SyslogIdentifier=%N", "SuccessExitStatus=143", // what most end with when they are told to
-		"ExecStart=" + join([]string{box, "follow", container}), "ExecStop=" + join([]string{box, "stop", container}),
+		"ExecStart=" + join([]string{box, "follow", container}), "ExecStop=" + stop,
 	}
 }
 
-// image returns the image of a container: by name, or what an .image or .build file makes.
-func (d *draft) image(name string) (string, error) {
-	switch end := slashpath.Ext(name); end {
-	case "":
-		if name == "" {
-			return "", errors.New("Image= is missing")
+// runArguments adds PodmanArgs=, in which a tmpfs and a mount mean what they do in their own keys.
+func (d *draft) runArguments() {
+	translations := map[string]func(line){"--tmpfs": d.tmpfs, "--mount": d.mount}
+	for words := d.podmanArgs("run"); len(words) > 0; words = words[1:] {
+		l := words[0]
+		flag, value, hasValue := strings.Cut(l.value, "=")
+		switch translate := translations[flag]; {
+		case translate != nil && hasValue:
+			l.value = value
+			translate(l)
+		case translate != nil && len(words) > 1:
+			words = words[1:]
+			translate(words[0])
+		default:
+			d.option(l.value)
 		}
-	case ".image", ".build":
-		return d.object(name, end[1:])
-	}
-	return name, nil
-}
-
-func networks(d *draft, k kind) error {
-	for _, value := range d.all(k.section, "Network") {
-		name, options, _ := strings.Cut(value, ":")
-		if name == "container" { // container:NAME is one thing
-			d.command = append(d.command, "--network", value)
-			continue
-		}
-		if other, ok := d.set[name]; ok && other.kind() == "container" {
-			service := d.set.name(other) + ".service"
-			d.needs = append(d.needs, service)
-			name = "container:" + strings.ReplaceAll(containerName(other), "%N", d.set.name(other))
-		}
-		name, err := d.object(name, "network")
-		if err != nil {
-			return err
-		}
-		if options, _ := networkOptions(options); options != "" { // ip=10.0.0.2,alias=db
-			name = "name=" + name + "," + options
-		}
-		d.command = append(d.command, "--network", name)
-	}
-	return nil
-}
-
-func containerName(f *File) string {
-	if name := f.last("Container", "ContainerName"); name != "" {
-		return name
-	}
-	return "systemd-%N"
-}
-
-func mounts(d *draft, k kind) error {
-	for _, value := range d.all(k.section, "Volume") {
-		source, rest, bind := strings.Cut(value, ":")
-		if !bind {
-			d.command = append(d.command, "--volume", value)
-			continue
-		}
-		source, err := d.object(source, "volume")
-		if err != nil {
-			return err
-		}
-		if strings.HasPrefix(source, ".") {
-			source = d.beside(source)
-		}
-		d.awaitMount(source)
-		d.command = append(d.command, "--volume", source+":"+rest)
-	}
-	switch zone := d.last(k.section, "Timezone"); zone {
-	case "":
-	case "local":
-		d.command = append(d.command, "--volume", "/etc/localtime:/etc/localtime:ro")
-	default:
-		d.command = append(d.command, "--env", "TZ="+zone)
-	}
-	for _, value := range d.all(k.section, "Mount") {
-		fields := strings.Split(value, ",")
-		for i, field := range fields {
-			key, source, _ := strings.Cut(field, "=")
-			if key != "source" && key != "src" {
-				continue
-			}
-			source, err := d.object(source, "volume")
-			if err != nil {
-				return err
-			}
-			if strings.HasPrefix(source, ".") {
-				source = d.beside(source)
-			}
-			d.awaitMount(source)
-			fields[i] = key + "=" + source
-		}
-		d.command = append(d.command, "--mount", strings.Join(fields, ","))
-	}
-	return nil
-}
-
-// awaitMount has the service wait for the file system of a volume that is a folder of the machine.
-func (d *draft) awaitMount(source string) {
-	if slashpath.IsAbs(source) {
-		d.folders = append(d.folders, source)
 	}
 }
 
-func user(d *draft, k kind) error {
-	user, group := d.last(k.section, "User"), d.last(k.section, "Group")
+// given returns the values that an option of 'box run' has so far, from any key. That of a switch is "".
+func (d *draft) given(names ...string) []string {
+	command, _ := commandline.Parse("box", append([]string{"run"}, d.options...)) // podmanArgs has warned
+	return command.Values(names...)
+}
+
+func (d *draft) isOneshot() bool { return d.last("Service", "Type").value == "oneshot" }
+
+func (d *draft) timeouts() {
+	if !d.isOneshot() { // whose start lasts as long as the container
+		d.own = append(d.own, "TimeoutStartSec=900") // the image may have to be pulled
+	}
+	seconds := 0
+	if given := d.given("--stop-timeout"); len(given) > 0 {
+		var err error
+		if seconds, err = strconv.Atoi(given[len(given)-1]); err != nil { // a variable, which systemd expands later
+			seconds = -1
+		}
+	}
+	d.own = append(d.own, stopTimeout(seconds))
+}
+
+// stopTimeout returns the line that lets a container take some seconds to stop, or for ever if
+// they are negative. The image's default is shorter than systemd's, for which files are written.
+func stopTimeout(seconds int) string {
+	const ofSystemd, margin = 90, 30
+	if seconds < 0 {
+		return "TimeoutStopSec=infinity"
+	}
+	return fmt.Sprint("TimeoutStopSec=", max(ofSystemd, seconds+margin))
+}
+
+func (d *draft) user() {
+	user, group := d.value("User"), d.last(d.section, "Group")
 	switch {
-	case user == "" && group != "":
-		return errors.New("Group= needs User=")
-	case group != "":
-		user += ":" + group
+	case user == "" && group.value != "":
+		d.fail(group, "Group= needs User=")
+	case group.value != "":
+		d.option("--user", user+":"+group.value)
+	case user != "":
+		d.option("--user", user)
 	}
-	if user != "" {
-		d.command = append(d.command, "--user", user)
-	}
-	return nil
 }
 
-// devices: one that may be missing has a dash in front. Whether it is there is known when the
-// container starts, not here.
-func devices(d *draft, k kind) error {
-	all, err := d.words(k.section, "AddDevice")
-	for _, device := range all {
-		if strings.HasPrefix(device, "-") {
-			return fmt.Errorf("AddDevice=%s: optional devices are not supported; remove the dash", device)
-		}
-		d.command = append(d.command, "--device", device)
-	}
-	return err
-}
-
-func (d *draft) reload(k kind, name string) error {
-	command, signal := d.last(k.section, "ReloadCmd"), d.last(k.section, "ReloadSignal")
-	words, err := split(command)
+func (d *draft) reload(name string) {
+	command, signal := d.command("ReloadCmd"), d.last(d.section, "ReloadSignal")
 	switch {
-	case err != nil:
-		return fmt.Errorf("ReloadCmd=: %w", err)
-	case command != "" && signal != "":
-		return errors.New("ReloadCmd= and ReloadSignal= are mutually exclusive")
-	case command != "":
-		d.own = append(d.own, "ExecReload="+join(append([]string{box, "exec", name}, words...)))
-	case signal != "":
-		d.own = append(d.own, "ExecReload="+join([]string{box, "kill", "--signal", signal, name}))
+	case len(command) > 0 && signal.value != "":
+		d.fail(signal, "ReloadCmd= and ReloadSignal= are mutually exclusive")
+	case len(command) > 0:
+		d.exec("ExecReload", append([]string{box, "exec", name}, command...)...)
+	case signal.value != "":
+		d.exec("ExecReload", box, "kill", "--signal", signal.value, name)
 	}
-	return nil
 }
 
-func (d *draft) notify(k kind, name string) error {
-	if d.last(k.section, "Notify") == "healthy" {
-		d.own = append(d.own, "ExecStartPost="+join([]string{box, "follow", "--until-healthy", name}))
-		return nil
+func (d *draft) notify(name string) {
+	switch l := d.last(d.section, "Notify"); {
+	case d.isOneshot(): // it has started when its container has exited
+	case strings.EqualFold(l.value, "healthy"):
+		d.exec("ExecStartPost", box, "follow", "--until-healthy", name)
+	case l.value != "conmon" && d.isTrue(l):
+		d.fail(l, "Notify=yes is not supported; use Notify=healthy")
 	}
-	if wanted, err := d.yes(k.section, "Notify"); !wanted {
-		return err
-	}
-	return errors.New("Notify=yes is not supported; use Notify=healthy")
 }

@@ -1,24 +1,29 @@
 package quadlet
 
 import (
-	"errors"
 	"fmt"
 	"path/filepath"
-	"slices"
-	"strconv"
 	"strings"
 )
 
 // A File is a unit file: systemd's syntax, in which a key may stand more than once.
 type File struct {
-	Path  string
-	lines []line
+	Path   string
+	lines  []line
+	doubts []doubt
 }
 
+// A line is an assignment. Its number is 0 for a key that the file lacks.
 type line struct {
 	number              int
 	section, key, value string
 	path                string
+}
+
+// A doubt is about a line that podman and systemd read differently.
+type doubt struct {
+	line
+	text string
 }
 
 // Parse reads a unit file. Later files with the same path (name.container.d/*.conf) can be
@@ -30,155 +35,97 @@ func Parse(path, text string) (*File, error) {
 
 // Add reads a drop-in.
 func (f *File) Add(path, text string) error {
-	section, begun, value := "", 0, ""
-	for i, raw := range strings.Split(strings.TrimPrefix(text, "\ufeff"), "\n") {
-		raw = strings.TrimSpace(raw)
-		if raw != "" && strings.ContainsRune("#;", rune(raw[0])) || raw == "" && begun == 0 {
+	rows := strings.Split(strings.TrimSuffix(strings.TrimPrefix(text, "\ufeff"), "\n"), "\n")
+	section := ""
+	for i := 0; i < len(rows); {
+		if row := strings.TrimSpace(rows[i]); row == "" || isComment(row) {
+			i++
 			continue
 		}
-		if begun == 0 {
-			begun = i + 1
-		}
-		if more, ok := strings.CutSuffix(raw, "\\"); ok {
-			value += more + " "
-			continue
-		}
-		value += raw
-		key, rest, assigns := strings.Cut(value, "=")
+		whole, count, warning := continued(rows[i:])
+		key, value, assigns := strings.Cut(whole, "=")
+		l := line{i + 1, section, strings.TrimSpace(key), strings.TrimSpace(value), path}
 		switch {
-		case value[0] == '[' && value[len(value)-1] == ']':
-			section = value[1 : len(value)-1]
-		case assigns && section != "":
-			f.lines = append(f.lines, line{begun, section, strings.TrimSpace(key), strings.TrimSpace(rest), path})
+		case strings.HasPrefix(whole, "[") && strings.HasSuffix(whole, "]"):
+			section = whole[1 : len(whole)-1]
+		case assigns && section != "" && l.key != "":
+			f.lines = append(f.lines, l)
 		default:
-			return fmt.Errorf("%s:%d: cannot read %q: it is neither [Section] nor Key=value in a section", path, begun, value)
+			return fmt.Errorf("%s:%d: cannot read %.80q: it is neither [Section] nor Key=value in a section", path, l.number, whole)
 		}
-		begun, value = 0, ""
-	}
-	if begun != 0 {
-		return fmt.Errorf("%s:%d: line continuation at the end of the file", path, begun)
+		if warning != "" {
+			f.doubts = append(f.doubts, doubt{l, warning})
+		}
+		i += count
 	}
 	return nil
 }
 
-// all returns the values of a key. An empty one takes back those before, as with systemd.
-func (f *File) all(section, key string) (values []string) {
+func isComment(row string) bool { return strings.HasPrefix(row, "#") || strings.HasPrefix(row, ";") }
+
+// continued joins the first row with those that continue it, and returns how many it has used.
+// As in podman, nothing replaces a backslash, and comments and empty rows are skipped. But a row
+// after an empty one must be indented: a stray backslash must not swallow a Volume= or a section.
+func continued(rows []string) (whole string, count int, warning string) {
+	const stray = "the value ends with a backslash, at which podman would drop it or join it with the next setting; remove the backslash"
+	const joined = "no space precedes a backslash, so two words become one; add the space, or remove the indentation after it"
+	var text strings.Builder
+	afterEmptyRow := false
+	for i, raw := range rows {
+		row := strings.TrimSpace(raw)
+		if row == "" || isComment(row) {
+			afterEmptyRow = afterEmptyRow || row == ""
+			continue
+		}
+		isIndented := !strings.HasPrefix(raw, row)
+		if afterEmptyRow && !isIndented {
+			return text.String(), i, stray
+		}
+		if before := text.String(); isIndented && before != "" && !strings.ContainsAny(before[len(before)-1:], " \t=,") {
+			warning = joined
+		}
+		row, continues := strings.CutSuffix(row, `\`)
+		text.WriteString(row)
+		if !continues || i == len(rows)-1 {
+			return text.String(), i + 1, warning
+		}
+		afterEmptyRow = false
+	}
+	return text.String(), len(rows), stray
+}
+
+// all returns the lines of a key. An empty one takes back those before, as with systemd.
+func (f *File) all(section, key string) (lines []line) {
 	for _, l := range f.lines {
 		if l.section != section || l.key != key {
 			continue
 		}
 		if l.value == "" {
-			values = nil
+			lines = nil
 		} else {
-			values = append(values, l.value)
+			lines = append(lines, l)
 		}
 	}
-	return values
+	return lines
 }
 
-// last returns the value that counts where there can be one, or "".
-func (f *File) last(section, key string) string {
-	if all := f.all(section, key); len(all) > 0 {
-		return all[len(all)-1]
-	}
-	return ""
-}
-
-// words returns all values of a key, split.
-func (f *File) words(section, key string) (words []string, err error) {
-	for _, value := range f.all(section, key) {
-		more, err := split(value)
-		if err != nil {
-			return nil, fmt.Errorf("%s=: %w", key, err)
+// last returns the line that counts where there can be one value, without double quotes around that.
+func (f *File) last(section, key string) (found line) {
+	for _, l := range f.lines {
+		if l.section == section && l.key == key {
+			found = l
 		}
-		words = append(words, more...)
 	}
-	return words, nil
+	if isQuoted(found.value) {
+		found.value = found.value[1 : len(found.value)-1]
+	}
+	return found
 }
 
-func (f *File) yes(section, key string) (bool, error) {
-	switch value := strings.ToLower(f.last(section, key)); value {
-	case "", "0", "no", "n", "false", "f", "off":
-		return false, nil
-	case "1", "yes", "y", "true", "t", "on":
-		return true, nil
-	default:
-		return false, fmt.Errorf("%s=: %q is neither yes nor no", key, value)
-	}
-}
-
-// unlessNo is yes for a key that says yes when it is missing.
-func (f *File) unlessNo(section, key string) (bool, error) {
-	if f.last(section, key) == "" {
-		return true, nil
-	}
-	return f.yes(section, key)
+func isQuoted(value string) bool {
+	return len(value) > 1 && value[0] == '"' && value[len(value)-1] == '"'
 }
 
 // kind is "container", and stem "web", for web.container.
 func (f *File) kind() string { return strings.TrimPrefix(filepath.Ext(f.Path), ".") }
 func (f *File) stem() string { return strings.TrimSuffix(filepath.Base(f.Path), filepath.Ext(f.Path)) }
-
-// split finds words as systemd does in commands: quotes of both kinds, and escapes of C.
-func split(text string) (words []string, err error) {
-	var word strings.Builder
-	var quote byte
-	inWord := false
-	for i := 0; i < len(text); i++ {
-		c := text[i]
-		switch {
-		case c == '\\':
-			if strings.HasPrefix(text[i:], `\s`) {
-				word.WriteByte(' ')
-				i++
-			} else {
-				r, _, rest, err := strconv.UnquoteChar(text[i:], escaped(text[i:]))
-				if err != nil {
-					return nil, fmt.Errorf("cannot read the escape at %q", text[i:])
-				}
-				word.WriteRune(r)
-				i = len(text) - len(rest) - 1
-			}
-			inWord = true
-		case quote != 0 && c == quote:
-			quote = 0
-		case quote == 0 && (c == '"' || c == '\''):
-			quote, inWord = c, true
-		case quote == 0 && (c == ' ' || c == '\t'):
-			if inWord {
-				words = append(words, word.String())
-				word.Reset()
-			}
-			inWord = false
-		default:
-			word.WriteByte(c)
-			inWord = true
-		}
-	}
-	if quote != 0 {
-		return nil, errors.New("unterminated quote")
-	}
-	if inWord {
-		words = append(words, word.String())
-	}
-	return words, nil
-}
-
-// escaped is the quote that UnquoteChar shall allow behind a backslash.
-func escaped(text string) byte {
-	if len(text) > 1 && text[1] == '\'' {
-		return '\''
-	}
-	return '"'
-}
-
-// join is the reverse of split. Specifiers (%n) and variables ($X) stay for systemd.
-func join(words []string) string {
-	quoted := slices.Clone(words)
-	for i, word := range words {
-		if word == "" || strings.ContainsAny(word, " \t\n\"'\\;") {
-			quoted[i] = `"` + strings.NewReplacer(`\`, `\\`, `"`, `\"`, "\n", `\n`, "\t", `\t`).Replace(word) + `"`
-		}
-	}
-	return strings.Join(quoted, " ")
-}

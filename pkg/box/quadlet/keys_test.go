@@ -2,33 +2,9 @@ package quadlet
 
 import (
 	"fmt"
-	"slices"
 	"strings"
 	"testing"
 )
-
-// podmanKeys lists the keys of podman-systemd.unit(5). Those with a value take effect; the
-// others are refused or warned about.
-func podmanKeys() map[string]string {
-	return map[string]string{
-		"container": `AddCapability=NET_ADMIN AddDevice=/dev/fuse AddHost=a:10.0.0.1 Annotation=a=b AppArmor AuthFile=/a AutoUpdate CgroupsMode ContainerName=a ContainersConfModule
-			DNS=10.0.0.1 DNSOption=ndots:1 DNSSearch=a DropCapability=all Entrypoint=a Environment=a=b EnvironmentFile=a EnvironmentHost Exec=a ExposeHostPort=1 GIDMap GlobalArgs
-			Group=1 GroupAdd=1 HealthCmd=a HealthInterval=1s HealthLogDestination HealthMaxLogCount HealthMaxLogSize HealthOnFailure HealthRetries=1 HealthStartPeriod=1s
-			HealthStartupCmd HealthStartupInterval=1s HealthStartupRetries HealthStartupSuccess HealthStartupTimeout HealthTimeout=1s HostName=a HttpProxy Image=other IP=10.0.0.1
-			IP6=fd00::1 Label=a=b LogDriver=none LogOpt=max-size=1m Mask Memory=1g Mount=type=tmpfs,dst=/a Network=a NetworkAlias=a NoNewPrivileges=true Notify=healthy PidsLimit=1
-			Pod PodmanArgs=--rm PublishPort=1:1 Pull=always ReadOnly=false ReadOnlyTmpfs=false ReloadCmd=a ReloadSignal=HUP RemapGid RemapUid RemapUidSize RemapUsers Retry RetryDelay
-			Rootfs RunInit=true SeccompProfile=a Secret=a SecurityLabelDisable SecurityLabelFileType SecurityLabelLevel SecurityLabelNested SecurityLabelType ServiceName=a ShmSize=1m
-			StartWithPod StopSignal=INT StopTimeout=1 SubGIDMap SubUIDMap Sysctl=a=b Timezone=UTC Tmpfs=/a UIDMap Ulimit=nofile=1 Unmask User=2 UserNS=host VolatileTmp
-			Volume=/a:/a WorkingDir=/a`,
-		"volume": `ContainersConfModule Copy Device=a Driver=local GlobalArgs Group Image Label=a=b Options=ro PodmanArgs=-a ServiceName=a Type=a User VolumeName=a`,
-		"network": `ContainersConfModule DisableDNS DNS Driver=macvlan Gateway=10.0.0.1 GlobalArgs InterfaceName Internal=true IPAMDriver IPRange=10.0.0.0/25 IPv6=true Label=a=b
-			NetworkDeleteOnStop=true NetworkName=a Options=mtu=1400 PodmanArgs=-a ServiceName=a Subnet=10.0.0.0/24`,
-		"image": `AllTags=true Arch=arm64 AuthFile=/a CertDir ContainersConfModule Creds DecryptionKey GlobalArgs Image=other ImageTag=a OS=other PodmanArgs=-a Policy Retry RetryDelay
-			ServiceName=a TLSVerify Variant=v7`,
-		"build": `Annotation Arch=arm64 AuthFile=/a BuildArg ContainersConfModule DNS DNSOption DNSSearch Environment File=a ForceRM=true GlobalArgs GroupAdd IgnoreFile ImageTag=a
-			Label=a=b Network=host OS=other PodmanArgs=-a Pull=always Retry RetryDelay Secret ServiceName=a SetWorkingDirectory=/a Target=a TLSVerify Variant=v7 Volume`,
-	}
-}
 
 // convertOne returns a file's service, and its errors and warnings.
 func convertOne(t *testing.T, name, text string) (service, complaints string) {
@@ -44,34 +20,6 @@ func convertOne(t *testing.T, name, text string) (service, complaints string) {
 	return services[0].Name + services[0].Text, strings.Join(services[0].Warnings, "\n")
 }
 
-// TestEveryKey fails for a key that is accepted without effect, and for one that is not listed.
-func TestEveryKey(t *testing.T) {
-	for extension, k := range kinds() {
-		base := "[" + k.section + "]\n" + map[string]string{
-			"container": "Image=web\nUser=1\nReadOnly=true\n", "image": "Image=web\nArch=arm\n", "build": "ImageTag=web\nArch=arm\n",
-		}[extension]
-		plain, _ := convertOne(t, "x."+extension, base)
-		var listed []string
-		for entry := range strings.FieldsSeq(podmanKeys()[extension]) {
-			key, _, applied := strings.Cut(entry, "=")
-			if listed = append(listed, key); !applied {
-				entry += "=other"
-			}
-			service, complaints := convertOne(t, "x."+extension, base+entry)
-			if applied && (service == plain || complaints != "") || !applied && !strings.Contains(complaints, key+"=") {
-				t.Errorf("[%s] %s: changes the service: %v; message: %q", k.section, entry, service != plain, complaints)
-			}
-		}
-		known := slices.Clone(k.keys)
-		for _, o := range k.options {
-			known = append(known, o.key)
-		}
-		if missing := slices.DeleteFunc(known, func(key string) bool { return slices.Contains(listed, key) }); len(missing) > 0 {
-			t.Errorf("podmanKeys lacks %q of [%s]", missing, k.section)
-		}
-	}
-}
-
 func TestValues(t *testing.T) {
 	for line, want := range map[string]string{
 		"[Service]\nExecStartPre=/prepare":    "[Service]\nExecStartPre=/prepare\n",
@@ -81,12 +29,28 @@ func TestValues(t *testing.T) {
 		"Secret=db":                           "Requires=corebox-secret@db.service",
 		"Secret=db,target=pw":                 "source=/run/corebox/quadlet/%N/secret0,target=/run/secrets/pw,readonly",
 		"Secret=db,uid=7,mode=0400":           "install -m 0400 -o 7 -g 0 /run/corebox/secrets/db /run/corebox/quadlet/%N/secret0",
-		"Secret=db,type=env,target=PW":        "sh PW /run/corebox/secrets/db /usr/bin/box run --detach --name systemd-%N --env PW web",
+		"Secret=db,type=env,target=PW":        "sh PW /run/corebox/secrets/db /usr/bin/box run --detach --name systemd-%N --label PODMAN_SYSTEMD_UNIT=%n --env PW ",
 		"Secret=db,type=env,uid=1":            "has no uid",
 		"Secret=../db":                        "not the name of a secret",
 		"Secret=db,mode=999":                  "invalid mode",
 		"AuthFile=/run/corebox/secrets/hub":   "Requires=corebox-secret@hub.service",
 		"AuthFile=a.json\nPull=newer":         "/a.json /run/corebox/quadlet/%N/config.json\nExecStartPre=-/usr/bin/box --config /run/corebox/quadlet/%N pull",
+		"Exec=a\\\nb \\\n\n# c\n  d":          " web ab d\n",
+		"Exec=a\\\n  b":                       "line 3: no space precedes a backslash",
+		"Exec=a \\\n\nVolume=/a:/a":           "--volume /a:/a",
+		"Exec=a \\\n\n[Service]":              "line 3: the value ends with a backslash",
+		"Environment=A=it's":                  "--env A=its ",
+		"Environment=A=1\nEnvironment=A=2":    "=%n --env A=2 ",
+		`HostName="a"`:                        "--hostname a ",
+		"Entrypoint=":                         `--entrypoint "" `,
+		"Timezone=Asia/Tokyo":                 "--annotation io.corebox.timezone=Asia/Tokyo",
+		"Timezone=CET-1CEST":                  "--env TZ=CET-1CEST",
+		"Tmpfs=/a:size=1mb":                   "--tmpfs /a:size=1m,exec,tmpcopyup",
+		"StopTimeout=100":                     "TimeoutStopSec=130\n",
+		"StopTimeout=-1":                      "TimeoutStopSec=infinity\n",
+		"[Service]\nExecStop=/save":           "[Service]\nExecStop=/save\n",
+		"[Service]\nExecStop=":                "ExecStop=/usr/bin/box stop",
+		"Pod=a\nMask=/a":                      "line 4: Mask= is not supported",
 		"ServiceName=../web":                  "not the name of a unit",
 		"Memory=lots":                         "use a size",
 		"HealthInterval=30":                   "use a duration",
@@ -149,7 +113,7 @@ func TestDropInDirs(t *testing.T) {
 	for file, want := range map[string]string{
 		"web.container":       "[web.container.d container.d]",
 		"/x/a-b-c.volume":     "[a-b-c.volume.d a-b-.volume.d a-.volume.d volume.d]",
-		"a-b@c-d.container":   "[a-b@c-d.container.d a-b@.container.d a-.container.d container.d]",
+		"a-b@c-d.container":   "[a-b@c-d.container.d a-b@.container.d a-@.container.d a-.container.d container.d]",
 		"template@.container": "[template@.container.d container.d]",
 	} {
 		if got := fmt.Sprint(DropInDirs(file)); got != want {

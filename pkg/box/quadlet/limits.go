@@ -47,26 +47,23 @@ func ReachesContainer(key string) bool {
 
 // limits adds the options for the limits in [Service]. It runs AFTER the other options are added.
 func (d *draft) limits() {
-	given := slices.Clone(d.command)
-	for _, l := range serviceLimits() {
-		value := d.last("Service", l.key)
-		if value == "" || value == "infinity" {
+	var options []string
+	for _, limit := range serviceLimits() {
+		l := d.last("Service", limit.key)
+		if l.value == "" || l.value == "infinity" {
 			continue
 		}
-		isRival := func(word string) bool {
-			name, _, _ := strings.Cut(word, "=")
-			return slices.Contains(strings.Fields(l.rivals), name)
-		}
-		if slices.ContainsFunc(given, isRival) {
-			d.warn("%s= in [Service] is ignored, because [Container] sets that limit too; remove one of them", l.key)
+		if len(d.given(strings.Fields(limit.rivals)...)) > 0 {
+			d.warn(l, "%s= in [Service] is ignored, because [Container] sets that limit too; remove one of them", l.key)
 			continue
 		}
-		options, err := l.options(d, value)
+		more, err := limit.options(d, l.value)
 		if err != nil {
-			d.warn("%s=%s is ignored: %v", l.key, value, err)
+			d.warn(l, "%s=%s is ignored: %v", l.key, l.value, err)
 		}
-		d.command = append(d.command, options...)
+		options = append(options, more...)
 	}
+	d.option(options...)
 }
 
 func cgroupFile(file, value string) []string {
@@ -121,9 +118,10 @@ func cpuQuota(d *draft, value string) ([]string, error) {
 	if !ok || percent < 0.1 || percent > mostPercent {
 		return nil, errors.New("use a percentage of one CPU, such as 50% or 200%")
 	}
-	period, err := time.ParseDuration(cmp.Or(d.last("Service", "CPUQuotaPeriodSec"), "100ms"))
+	given := d.last("Service", "CPUQuotaPeriodSec")
+	period, err := time.ParseDuration(cmp.Or(given.value, "100ms"))
 	if err != nil {
-		d.warn("CPUQuotaPeriodSec= is ignored: use a duration such as 10ms")
+		d.warn(given, "CPUQuotaPeriodSec= is ignored: use a duration such as 10ms")
 		period = 100 * time.Millisecond
 	}
 	// The kernel takes a period of 1 ms to 1 s, and a quota of at least 1 ms. systemd stretches the period too.

@@ -30,7 +30,7 @@ func TestLimitsReachTheContainer(t *testing.T) {
 	} {
 		service, complaints := convertOne(t, "x.container", "[Container]\nImage=web\n[Service]\n"+lines)
 		require.Empty(t, complaints, lines)
-		require.Contains(t, service, strings.TrimSpace("--name systemd-%N "+want)+" web\n", lines)
+		require.Contains(t, service, strings.TrimSpace(":host-gateway "+want)+" web\n", lines)
 		key, _, _ := strings.Cut(lines, "=")
 		require.NotContains(t, service, key, "it would limit the client")
 	}

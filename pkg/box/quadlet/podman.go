@@ -2,101 +2,100 @@ package quadlet
 
 import (
 	"encoding/json"
-	"fmt"
 	"slices"
 	"strings"
+	"time"
 )
 
 // Keys whose values podman takes as they are, and box does not.
 
-// entrypoint returns the arguments that Entrypoint= has if it is a list in JSON.
-func (d *draft) entrypoint(k kind) ([]string, error) {
-	value := d.last(k.section, "Entrypoint")
-	if value == "" {
-		return nil, nil
-	}
-	list := []string{value}
-	if value[0] == '[' && (json.Unmarshal([]byte(value), &list) != nil || len(list) == 0) {
-		return nil, fmt.Errorf(`Entrypoint=: %s is no list like ["sh", "-c"]`, value)
-	}
-	d.command = append(d.command, "--entrypoint", list[0])
-	return list[1:], nil
-}
+// These annotations are those of package spec, for what Docker's API lacks.
+const (
+	healthExec   = "io.corebox.health-exec"
+	healthAction = "io.corebox.health-on-failure"
+	timezone     = "io.corebox.timezone"
+)
 
-// healthExec is spec.HealthExecAnnotation: docker's --health-cmd always goes through a shell.
-const healthExec = "io.corebox.health-exec"
-
-func health(d *draft, k kind) error {
-	value := d.last(k.section, "HealthCmd")
-	var list []string
-	if json.Unmarshal([]byte(value), &list) != nil || len(list) == 0 {
-		switch first, rest, _ := strings.Cut(value, " "); first {
-		case "":
-			return nil
-		case "CMD":
-			list = strings.Fields(value)
-		case "CMD-SHELL":
-			list = []string{first, rest}
-		default:
-			list = []string{"CMD-SHELL", value}
+func (d *draft) environment() {
+	for _, l := range d.arguments("EnvironmentFile") {
+		if strings.HasPrefix(l.value, "-") {
+			d.warn(l, "a dash does not make EnvironmentFile= optional in [Container], and is a part of the file's name")
 		}
-	} else if len(list) == 1 && strings.Contains(list[0], " ") {
-		list = []string{"CMD-SHELL", list[0]}
+		d.option("--env-file", d.beside(l.value))
 	}
-	switch {
-	case strings.EqualFold(value, "none"), strings.EqualFold(list[0], "none"):
-		d.command = append(d.command, "--no-healthcheck")
-		return nil
-	case len(list) == 1 && (list[0] == "CMD" || list[0] == "CMD-SHELL"):
-		return fmt.Errorf("HealthCmd=%s names no command", value)
-	case list[0] == "CMD-SHELL":
-		d.command = append(d.command, "--health-cmd", strings.Join(list[1:], " "))
-		return nil
-	case list[0] == "CMD":
-		list = list[1:]
+	for _, l := range d.one("Timezone") {
+		if isZone(l.value) {
+			d.option("--annotation", timezone+"="+l.value)
+			continue
+		}
+		d.warn(l, "Timezone=%s is not a known time zone, so it only sets the variable TZ; use local, or a name such as Europe/Paris", l.value)
+		d.option("--env", "TZ="+l.value)
 	}
-	command, err := json.Marshal(list)
-	d.command = append(d.command, "--annotation", healthExec+"="+string(command))
-	return err
 }
 
-func pull(d *draft, k kind) error {
-	switch value := d.last(k.section, "Pull"); value {
+func isZone(name string) bool {
+	_, err := time.LoadLocation(name)
+	return name == "local" || isExpanded(name) || err == nil && name != "Local"
+}
+
+// entrypoint returns the arguments that Entrypoint= has if it is a list in JSON. An empty value
+// removes the entrypoint of the image.
+func (d *draft) entrypoint() []string {
+	l := d.last(d.section, "Entrypoint")
+	if l.number == 0 {
+		return nil
+	}
+	list := []string{l.value}
+	if strings.HasPrefix(l.value, "[") && (json.Unmarshal([]byte(l.value), &list) != nil || len(list) == 0) {
+		d.fail(l, `Entrypoint=: %s is no list like ["sh", "-c"]`, l.value)
+		return nil
+	}
+	d.option("--entrypoint", list[0])
+	return list[1:]
+}
+
+func (d *draft) health() {
+	for _, l := range d.one("HealthCmd") {
+		switch kind, command := healthTest(l.value); {
+		case kind == "NONE":
+			d.option("--no-healthcheck")
+		case len(command) == 0:
+			d.fail(l, "HealthCmd=%s names no command", l.value)
+		case kind == "CMD-SHELL":
+			d.option("--health-cmd", strings.Join(command, " "))
+		default: // docker's --health-cmd always goes through a shell
+			list, _ := json.Marshal(command) // strings always can be
+			d.option("--annotation", healthExec+"="+string(list))
+		}
+	}
+}
+
+// healthTest reads podman's --health-cmd. The kind is CMD, CMD-SHELL or NONE.
+func healthTest(value string) (kind string, command []string) {
+	var list []string
+	isList := json.Unmarshal([]byte(value), &list) == nil && len(list) > 0
+	if !isList {
+		list = strings.SplitN(value, " ", 2)
+	}
+	switch kind = strings.ToUpper(list[0]); {
+	case kind == "CMD" && !isList:
+		return kind, strings.Fields(value)[1:]
+	case kind == "CMD", kind == "CMD-SHELL", kind == "NONE":
+		return kind, list[1:]
+	case !isList:
+		return "CMD-SHELL", []string{value}
+	case len(list) == 1 && strings.ContainsAny(list[0], " \t$|&;<>()`*?~\"'\\"): // a plain word needs no shell in the image
+		return "CMD-SHELL", list
+	}
+	return "CMD", list
+}
+
+func (d *draft) pull(client []string, image string) {
+	switch policy := d.value("Pull"); policy {
 	case "":
 	case "newer": // a registry that does not answer is no reason not to start
-		image, err := d.image(d.last(k.section, "Image"))
-		if err != nil {
-			return err
-		}
-		client, err := d.client(k)
-		d.own = append(d.own, "ExecStartPre=-"+join(append(client, "pull", "--quiet", image)))
-		return err
+		d.exec("ExecStartPre", slices.Concat([]string{"-" + box}, client[1:], []string{"pull", "--quiet", image})...)
 	default:
-		d.command = append(d.command, "--pull", value)
+		d.option("--pull", policy)
 	}
-	return nil
-}
-
-// scratch gives a container that is read-only the folders to write in that podman would.
-func scratch(d *draft, k kind) error {
-	if readOnly, err := d.yes(k.section, "ReadOnly"); !readOnly {
-		return err
-	}
-	if wanted, err := d.unlessNo(k.section, "ReadOnlyTmpfs"); !wanted {
-		return err
-	}
-	var named []string
-	for _, value := range d.all(k.section, "Volume") {
-		parts := strings.Split(value, ":")
-		named = append(named, parts[min(1, len(parts)-1)])
-	}
-	for _, value := range slices.Concat(d.all(k.section, "Tmpfs"), d.all(k.section, "Mount")) {
-		named = append(named, strings.FieldsFunc(value, func(r rune) bool { return strings.ContainsRune(":,=", r) })...)
-	}
-	for _, folder := range []string{"/run", "/tmp", "/var/tmp"} {
-		if !slices.Contains(named, folder) {
-			d.command = append(d.command, "--tmpfs", folder+":exec")
-		}
-	}
-	return nil
 }

@@ -11,7 +11,7 @@ import (
 // TestConvert: the input is files, each after a line "-- NAME --"; the output what is made of
 // them, or the errors.
 func TestConvert(t *testing.T) {
-	datadriven.Walk(t, "testdata", func(t *testing.T, path string) {
+	datadriven.Walk(t, "testdata/units", func(t *testing.T, path string) {
 		datadriven.RunTest(t, path, func(t *testing.T, d *datadriven.TestData) string {
 			var files []*File
 			var out strings.Builder
@@ -43,9 +43,9 @@ func TestWords(t *testing.T) {
 	for text, want := range map[string]string{
 		`a  b`: `[a b]`, `"a b" c`: `[a b c]`, `'a"b'`: `[a"b]`, `a\x20b\sc\t`: "[a b c\t]", `"" x`: `[ x]`, `"a`: `error`, `\q`: `error`, `"say \"hi\" it\'s"`: `[say "hi" it's]`, "": "[]",
 	} {
-		words, err := split(text)
+		words, closed, err := split(text, withEscapes)
 		got := fmt.Sprint(words)
-		if err != nil {
+		if err != nil || !closed {
 			got = "error"
 		}
 		if got != want {
@@ -57,11 +57,11 @@ func TestWords(t *testing.T) {
 func FuzzWords(f *testing.F) {
 	f.Add(`a "b c" \x41 'd'`)
 	f.Fuzz(func(t *testing.T, text string) {
-		words, err := split(text)
+		words, _, err := split(text, withEscapes)
 		if err != nil {
 			return
 		}
-		again, err := split(join(words))
+		again, _, err := split(join(words), withEscapes)
 		if err != nil || fmt.Sprintf("%q", again) != fmt.Sprintf("%q", words) {
 			t.Errorf("%q became %q, then %q, %v", text, words, again, err)
 		}

@@ -46,7 +46,7 @@ func Read(tree Tree, roots []string) (files []*File, warnings []string, err erro
 }
 
 func (s *search) walk(dir, usersDir string, rootless bool) {
-	kinds := append([]string{".pod", ".kube", ".artifact"}, Extensions...) // Convert refuses the first three
+	kinds := slices.Concat(Extensions, Unsupported)
 	entries, err := s.tree.ReadDir(dir)
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
 		s.errs = append(s.errs, cli.Cannot("read", dir, err))
@@ -54,17 +54,21 @@ func (s *search) walk(dir, usersDir string, rootless bool) {
 	if err == nil && !rootless {
 		s.dirs = append(s.dirs, dir)
 	}
+	var below []string
 	for _, entry := range entries {
 		name := filepath.Join(dir, entry.Name())
 		switch {
 		case entry.IsDir():
-			s.walk(name, usersDir, rootless || name == usersDir)
+			below = append(below, name)
 		case !slices.Contains(kinds, filepath.Ext(name)):
 		case rootless:
 			s.warnings = append(s.warnings, name+" is ignored: rootless containers are not supported")
 		case !slices.ContainsFunc(s.paths, func(other string) bool { return filepath.Base(other) == entry.Name() }):
 			s.paths = append(s.paths, name)
 		}
+	}
+	for _, name := range below { // AFTER the files, which hide those of the same name there
+		s.walk(name, usersDir, rootless || name == usersDir)
 	}
 }
 

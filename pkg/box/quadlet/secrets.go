@@ -27,41 +27,35 @@ func (d *draft) awaitSecret(name string) (string, error) {
 	if name == "" || !strings.Contains(alphanumeric, name[:1]) || strings.Trim(name, alphanumeric+"-_.") != "" {
 		return "", fmt.Errorf("%q is not the name of a secret", name)
 	}
-	if service := "corebox-secret@" + name + ".service"; !slices.Contains(d.needs, service) {
-		d.needs = append(d.needs, service)
-	}
+	d.needs = appendNew(d.needs, "corebox-secret@"+name+".service")
 	return slashpath.Join(clusterSecrets, name), nil
 }
 
 // client returns the command box, with the registry credentials of AuthFile=. podman's auth.json
 // has the format of Docker's config.json.
-func (d *draft) client(k kind) ([]string, error) {
-	file := d.last(k.section, "AuthFile")
-	if file == "" {
-		return []string{box}, nil
+func (d *draft) client() []string {
+	l := d.last(d.section, "AuthFile")
+	if l.value == "" {
+		return []string{box}
 	}
-	file = d.beside(file)
+	file := d.beside(l.value)
 	if slashpath.Dir(file) == clusterSecrets {
 		if _, err := d.awaitSecret(slashpath.Base(file)); err != nil {
-			return nil, fmt.Errorf("AuthFile=: %w", err)
+			d.fail(l, "AuthFile=: %w", err)
 		}
 	}
 	dir := d.privateDir()
-	if copied := "ExecStartPre=" + join([]string{"/usr/bin/install", "-m", "0600", file, dir + "/config.json"}); !slices.Contains(d.own, copied) {
-		d.own = append(d.own, copied)
-	}
-	return []string{box, "--config", dir}, nil
+	d.exec("ExecStartPre", "/usr/bin/install", "-m", "0600", file, dir+"/config.json")
+	return []string{box, "--config", dir}
 }
 
 // secrets gives the container secrets of the cluster, with the options of podman's --secret.
-func secrets(d *draft, k kind) error {
-	const key = "Secret"
-	for i, value := range d.all(k.section, key) {
-		if err := d.secret(i, value); err != nil {
-			return fmt.Errorf("%s=%s: %w", key, value, err)
+func (d *draft) secrets() {
+	for i, l := range d.arguments("Secret") {
+		if err := d.secret(i, l.value); err != nil {
+			d.fail(l, "Secret=%s: %w", l.value, err)
 		}
 	}
-	return nil
 }
 
 // exportFile is a script that runs a command with a variable $1, which has the content of the file $2.
@@ -92,7 +86,8 @@ func (d *draft) secret(position int, value string) error {
 		if options["uid"]+options["gid"]+options["mode"] != "" {
 			return fmt.Errorf("the variable %s has no uid, gid or mode", target)
 		}
-		d.command = slices.Concat([]string{"/usr/bin/sh", "-c", exportFile, "sh", target, file}, d.command, []string{"--env", target})
+		d.wrapper = append(d.wrapper, "/usr/bin/sh", "-c", exportFile, "sh", target, file)
+		d.option("--env", target)
 		return nil
 	}
 	return fmt.Errorf("cannot use type=%s: use mount or env", options["type"])
@@ -102,7 +97,7 @@ func (d *draft) secret(position int, value string) error {
 func (d *draft) mountSecret(file, copied, target string, options map[string]string) error {
 	uid, gid, mode := cmp.Or(options["uid"], "0"), cmp.Or(options["gid"], "0"), cmp.Or(options["mode"], "0444")
 	for _, id := range []string{uid, gid} {
-		if _, err := strconv.ParseUint(id, 10, 32); err != nil {
+		if !isID(id) {
 			return fmt.Errorf("the ID %q is not a number", id)
 		}
 	}
@@ -113,6 +108,6 @@ func (d *draft) mountSecret(file, copied, target string, options map[string]stri
 		target = slashpath.Join("/run/secrets", target)
 	}
 	d.own = append(d.own, "ExecStartPre="+join([]string{"/usr/bin/install", "-m", mode, "-o", uid, "-g", gid, file, copied}))
-	d.command = append(d.command, "--mount", "type=bind,source="+copied+",target="+target+",readonly")
+	d.option("--mount", "type=bind,source="+copied+",target="+target+",readonly")
 	return nil
 }

@@ -49,7 +49,23 @@ func (p *planner) lintQuadlets() {
 			}
 			for _, dropIn := range p.dropInsOf(unitDir + s.Name) {
 				p.lintLostLimits(p.origin[dropIn], p.settingsOf(at, dropIn), "put it in "+path.Base(s.Source)+", or in a drop-in of that file")
+				p.lintLateCommands(dropIn, s)
 			}
+			socket := strings.TrimSuffix(s.Name, ".service") + ".socket"
+			if at, isActivated := p.origin[unitDir+socket]; isActivated {
+				p.Warnf(at, "the container of %s does not get the socket of %s, as it would under podman; use PublishPort=", path.Base(s.Source), socket)
+			}
+		}
+	}
+}
+
+// lintLateCommands warns of commands in a drop-in of a generated service, whose own ExecStartPre= starts the container.
+func (p *planner) lintLateCommands(dropIn string, s quadlet.Service) {
+	at := p.origin[dropIn]
+	for _, setting := range p.settingsOf(at, dropIn) {
+		if setting.Section == "Service" && setting.Key == "ExecStartPre" {
+			p.Warnf(at, "%s:%d: here, ExecStartPre= comes after the command that starts the container; put it in %s, or in a drop-in of that file",
+				path.Base(dropIn), setting.Line, path.Base(s.Source))
 		}
 	}
 }
