@@ -22,6 +22,7 @@ type Service struct {
 	Source     string // the path of its file
 	Links      []string
 	Warnings   []string // about settings that have no effect, or another one than in podman
+	Added      []string // the lines of [Service] that are not from the file; Warnings covers their commands
 }
 
 // A set is all files that are converted together: they can name each other.
@@ -63,7 +64,7 @@ func (s set) service(f *File) (Service, []error) {
 	name := serviceName(f)
 	text := d.unitSection() + "\n" + d.serviceSection()
 	links := d.installed(name)
-	return Service{Name: name, Text: text, Source: f.Path, Links: links, Warnings: d.warnings}, d.failures
+	return Service{Name: name, Text: text, Source: f.Path, Links: links, Warnings: d.warnings, Added: d.own}, d.failures
 }
 
 // serviceName is web.service for web.container, and data-volume@.service for data@.volume.

@@ -40,7 +40,8 @@ func (p *planner) lintQuadlets() {
 			p.Warnf(at, "%s", strings.TrimPrefix(warning, path.Dir(s.Source)+"/"))
 		}
 		generated := change.NewFile(0o644, s.Text)
-		p.lintCommands(at, generated)
+		ofFile := slices.DeleteFunc(strings.Split(s.Text, "\n"), func(line string) bool { return slices.Contains(s.Added, line) })
+		p.lintCommands(at, change.NewFile(0o644, strings.Join(ofFile, "\n")))
 		p.lintReadOnlyPaths(at, s.Source, generated.Data)
 		p.lintClientUser(at, systemdconf.Parse(generated.Data))
 		if path.Ext(s.Source) == ".container" {
