@@ -14,7 +14,7 @@ import (
 )
 
 // fallbackRelease is the release that a node can fall back to.
-const fallbackRelease = "0.8.0"
+const fallbackRelease = "0.9.0"
 
 // programsOf returns a directory with the programs of a release.
 func programsOf(t *testing.T, version string) string {

@@ -51,7 +51,7 @@ func TestAFailedMigrationGoesBackWithItsDataAndItsFiles(t *testing.T) {
 	require.Equal(t, "20", n.inside("app", "cat /data/rows"))
 }
 
-func TestNoDataGoesBackAfterAFallbackHasLetClientsIn(t *testing.T) {
+func TestAFallbackTakesAnOpenUpgradeBack(t *testing.T) {
 	t.Parallel()
 	released := programsOf(t, fallbackRelease)
 	n, upgrade := newMigratingShop(t)
@@ -63,7 +63,9 @@ func TestNoDataGoesBackAfterAFallbackHasLetClientsIn(t *testing.T) {
 	n.MustRun("nodectl", "group-trial", "shop") // as its boot would
 	n.StartUnit("noded")
 	n.bootInto(released)
+	require.Equal(t, "paid", n.inside("app", "cat /data/rows"))
 	n.inside("app", "echo acknowledged >/data/rows")
 	n.bootInto("")
 	n.await("acknowledged", "appctl exec -p shop app cat /data/rows")
+	require.Equal(t, "shop-app-1\nshop-worker-1", n.sh("(box ps -a --format '{{.Names}}'; box ps -aq --filter retired=true) | sort"))
 }

@@ -22,7 +22,7 @@ import (
 )
 
 // previousRelease is the one that a cluster can be mixed with.
-const previousRelease = "0.8.0"
+const previousRelease = "0.9.0"
 
 // earlierPrograms returns a directory for Node.Programs.
 func earlierPrograms(t *testing.T, earlierVersion string) string {

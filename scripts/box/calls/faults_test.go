@@ -134,7 +134,7 @@ func (h *faultyHost) replace(signal syscall.Signal, program string) error {
 }
 
 func (h *faultyHost) fallBack() error {
-	released, err := exec.Command("../../released", "binary", "0.8.0").Output()
+	released, err := exec.Command("../../released", "binary", "0.9.0").Output()
 	require.NoError(h.t, err)
 	own := h.command[0]
 	if err := h.replace(syscall.SIGKILL, strings.TrimSpace(string(released))+"/corebox"); err != nil {

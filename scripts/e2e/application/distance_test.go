@@ -21,10 +21,10 @@ func TestRoundTripsToThreeReplicas(t *testing.T) {
 	newDistantOperator(t, "", 3).checkRoundTrips(20)
 }
 
-// TestALinkToRelease080 has new commands reach a node of that release, and the reverse.
-func TestALinkToRelease080(t *testing.T) {
+// TestALinkToRelease090 has new commands reach a node of that release, and the reverse.
+func TestALinkToRelease090(t *testing.T) {
 	current := need.Build(t)
-	t.Setenv("COREBOX_TEST_RELEASE", "0.8.0")
+	t.Setenv("COREBOX_TEST_RELEASE", "0.9.0")
 	released := sequence.Build(t)
 	for name, builds := range map[string][2]string{"its node": {released, current}, "its client": {current, released}} {
 		t.Run(name, func(t *testing.T) {

@@ -14,11 +14,11 @@ import (
 	"github.com/corebox-os/corebox/scripts/internal/sequence"
 )
 
-// TestAFallbackInTheMiddleOfAMove gives nodes the programs of release 0.8.0, without the reboot of a real fallback. The
+// TestAFallbackInTheMiddleOfAMove gives nodes the programs of release 0.9.0, without the reboot of a real fallback. The
 // witness checks that the database never runs twice, and loses no record.
 func TestAFallbackInTheMiddleOfAMove(t *testing.T) {
 	o := newOperator(lab.New(t), sequence.Build(t), "10s")
-	t.Setenv("COREBOX_TEST_RELEASE", "0.8.0")
+	t.Setenv("COREBOX_TEST_RELEASE", "0.9.0")
 	released := sequence.Build(t) + "/corebox"
 	source, target, third := o.Nodes[0], o.Nodes[1], o.Nodes[2]
 	o.Write(o.Dir+"/shop/compose.yaml", o.Read("testdata/deploy.yaml"))

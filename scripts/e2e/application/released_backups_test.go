@@ -28,13 +28,13 @@ services:
 volumes: {data: {}, uploads: {}}
 `
 
-// TestTheBackupsOfRelease070 replaces the programs under an application, first by this version's and then by those of 0.8.0,
+// TestTheBackupsOfRelease070 replaces the programs under an application, first by this version's and then by those of 0.9.0,
 // without the reboots of a real update and fallback. The workstation always has the release of the node.
 func TestTheBackupsOfRelease070(t *testing.T) {
 	t.Setenv("COREBOX_TEST_RELEASE", "0.7.0")
 	o := newPlainOperator(t, 1)
 	n, dir := o.Nodes[0], o.Dir+"/shop"
-	t.Setenv("COREBOX_TEST_RELEASE", "0.8.0")
+	t.Setenv("COREBOX_TEST_RELEASE", "0.9.0")
 	previous, current := sequence.Build(t)+"/corebox", o.Source+"/build/corebox"
 	o.pushRestic()
 	o.pushPostgresVersion(17)
@@ -90,7 +90,7 @@ func TestTheBackupsOfRelease070(t *testing.T) {
 		o.appctl(dir, "restore", "--snapshot", second, "--yes")
 		requireData("second")
 	})
-	o.Step("release 0.8.0 runs the application, and restores that backup", func() {
+	o.Step("release 0.9.0 runs the application, and restores that backup", func() {
 		write("third")
 		changeTo(previous, "previous")
 		requireData("third")

@@ -9,14 +9,17 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// TestRecoverAClusterOfRelease080 has two labs, one after the other. Only the destination and the applications' image
+func TestRecoverAClusterOfRelease080(t *testing.T) { recoverAClusterOf(t, "0.8.0") }
+func TestRecoverAClusterOfRelease090(t *testing.T) { recoverAClusterOf(t, "0.9.0") }
+
+// recoverAClusterOf has two labs, one after the other. Only the destination and the applications' image
 // outlast the first, so restic's tag has another digest.
-func TestRecoverAClusterOfRelease080(t *testing.T) {
+func recoverAClusterOf(t *testing.T, release string) {
 	archive := t.TempDir() + "/layer.tar"
 	var old *estate
 	var saved string
-	hasSaved := t.Run("release 0.8.0 saves", func(t *testing.T) {
-		t.Setenv("COREBOX_TEST_RELEASE", "0.8.0")
+	hasSaved := t.Run("the release saves", func(t *testing.T) {
+		t.Setenv("COREBOX_TEST_RELEASE", release)
 		old = newEmptyEstate(t, new(destination), nil)
 		old.settle()
 		for _, step := range []string{"misdate shop ahead", "backup shop", "backup blog", "deploy wiki 2 0", "stop blog", "write shop"} {

@@ -165,7 +165,7 @@ func TestUpgradeOfTwoNodes(t *testing.T) {
 }
 
 func TestUpgradeOfARelease(t *testing.T) {
-	t.Setenv("COREBOX_TEST_RELEASE", "0.8.0")
+	t.Setenv("COREBOX_TEST_RELEASE", "0.9.0")
 	o := newSmallSite(t, 1, sequence.Build(t), "allow tcp 22,8080\n")
 	require.Contains(t, o.setWeb("httpd -f", 8080), "<nil>")
 	o.upgradeAndFallBack()

@@ -3,33 +3,27 @@
 package tunnel
 
 import (
-	"net/netip"
 	"testing"
 
 	"github.com/corebox-os/corebox/scripts/internal/lab"
 	"github.com/corebox-os/corebox/scripts/internal/sequence"
 )
 
-// TestAFallbackAndTheWayBack gives a node the programs of release 0.8.0. Its next boot has this release again, with the
+// TestAFallbackAndTheWayBack gives a node the programs of release 0.9.0. Its next boot has this release again, with the
 // file and the key of before. TestClusterUpgradesInTheTunnel in scripts/e2e/vm has a real fallback.
 func TestAFallbackAndTheWayBack(t *testing.T) {
 	w := newWorld(t).(*world)
-	t.Setenv("COREBOX_TEST_RELEASE", "0.8.0")
+	t.Setenv("COREBOX_TEST_RELEASE", "0.9.0")
 	first, second := w.Nodes[0], w.Nodes[1]
 	w.Host("cp", sequence.Build(t)+"/corebox", second.Dir+"/var/corebox")
 	w.Check(w.Do("join node2"))
 
-	// That release sends to a floating address in clear, which a warning has to say. All else stays encrypted.
-	floating4, floating6 := w.network.floating()
-	w.wire.excuse(netip.MustParseAddr(floating4), netip.MustParseAddr(floating6))
 	second.Run(`mount --bind /var/corebox "$(realpath /usr/bin/noded)"; systemctl restart boxd noded`)
 	w.Check(w.checkAllFlow())
 	for _, n := range []*lab.Node{first, second} { // each release reads the other's status
 		n.AwaitLines(2, " healthy .* encrypted", "nodectl nodes")
 	}
-	first.AwaitLines(1, "warning: tunnel floating", "nodectl problems || :")
 
-	w.Check(w.Do("reboot node2")) // which waits until the warning is gone
-	w.wire.excuse()
+	w.Check(w.Do("reboot node2"))
 	w.Check(w.check())
 }

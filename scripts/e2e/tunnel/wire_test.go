@@ -5,9 +5,7 @@ package tunnel
 import (
 	"bytes"
 	"encoding/binary"
-	"net/netip"
 	"os"
-	"slices"
 	"sync"
 
 	"golang.org/x/sys/unix"
@@ -29,22 +27,6 @@ type wire struct {
 	seen map[pair]int
 	// addresses has those of the nodes, by the last byte of their hardware addresses.
 	addresses map[byte]string
-	excused   []netip.Addr
-}
-
-// excuse stops counting the packets from and to these addresses, and counts all others.
-func (w *wire) excuse(addresses ...netip.Addr) {
-	w.mu.Lock()
-	defer w.mu.Unlock()
-	w.excused = addresses
-}
-
-// endpoints returns the IP addresses of an Ethernet frame.
-func endpoints(frame []byte) (source, destination netip.Addr) {
-	if binary.BigEndian.Uint16(frame[12:]) == unix.ETH_P_IPV6 {
-		return netip.AddrFrom16([16]byte(frame[22:])), netip.AddrFrom16([16]byte(frame[38:]))
-	}
-	return netip.AddrFrom4([4]byte(frame[26:])), netip.AddrFrom4([4]byte(frame[30:]))
 }
 
 func watchWire(l *lab.Lab) *wire {
@@ -79,9 +61,6 @@ func (w *wire) note(packet []byte) {
 	source, destination := w.addresses[packet[11]], w.addresses[packet[5]]
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	if from, to := endpoints(packet); slices.Contains(w.excused, from) || slices.Contains(w.excused, to) {
-		return
-	}
 	w.seen[pairOf(source, destination)]++
 }
 

@@ -64,11 +64,11 @@ func (w *workstation) makeUpgrade(variables ...string) string {
 	return output.String()
 }
 
-// TestMakeUpgradeFrom080 starts with a workstation and a node of that release, and a site under HTTPS. Nothing is a
+// TestMakeUpgradeFrom090 starts with a workstation and a node of that release, and a site under HTTPS. Nothing is a
 // stand-in but the vulnerability database and the CA, which runs in the guest.
-func TestMakeUpgradeFrom080(t *testing.T) {
+func TestMakeUpgradeFrom090(t *testing.T) {
 	w, checkout := newEmptyWorkstation(t), filepath.Dir(build)
-	command(t, exec.Command("sh", "-ec", `cd "$0"; make -C "$(scripts/released binary 0.8.0)/.." -o build install PREFIX="$1"`+cloneWithOldPins, checkout, w.home))
+	command(t, exec.Command("sh", "-ec", `cd "$0"; make -C "$(scripts/released binary 0.9.0)/.." -o build install PREFIX="$1"`+cloneWithOldPins, checkout, w.home))
 	w.writeVulnerabilities()
 	files := httpsFiles(t)
 	w.expect("qemu-img convert -O raw share/corebox/corebox.qcow2 disk.raw", "<nil>")
@@ -81,7 +81,7 @@ func TestMakeUpgradeFrom080(t *testing.T) {
 	}
 	w.write("https.tar", string(files))
 	w.expect("ssh core@server tar -x <https.tar", "<nil>")
-	onNode("sudo env VALIDITY=7776000 sh https.sh prepare </dev/null; sudo sh https.sh first_deploys </dev/null; grep ^VERSION_ID /etc/os-release", "=0.8.0")
+	onNode("sudo env VALIDITY=7776000 sh https.sh prepare </dev/null; sudo sh https.sh first_deploys </dev/null; grep ^VERSION_ID /etc/os-release", "=0.9.0")
 	// The CA does not come back after the reboot, so only the stored certificate can pass.
 	serves := awaiting("curl -sf --cacert root.pem https://shop.test") + "; echo"
 	onNode(serves, "s1 for 127.0.0.1")

@@ -20,10 +20,10 @@ func TestRelease020UpdatesItself(t *testing.T) {
 	updateAndRollBack(t, "0.2.0")
 }
 
-// TestRelease080UpdatesItself is for the previous release.
-func TestRelease080UpdatesItself(t *testing.T) {
+// TestRelease090UpdatesItself is for the previous release.
+func TestRelease090UpdatesItself(t *testing.T) {
 	t.Parallel()
-	updateAndRollBack(t, "0.8.0")
+	updateAndRollBack(t, "0.9.0")
 }
 
 // updateAndRollBack has a node of an earlier release, with a cluster, a changed /etc and a container,

@@ -129,7 +129,7 @@ func (p *cabledPair) restart(i int, command, version string) {
 
 // TestClusterUpgradesInTheTunnel has the kernel's WireGuard, the real order of a boot, and a real fallback.
 func TestClusterUpgradesInTheTunnel(t *testing.T) {
-	const earlier, later = "0.8.0", "1.0"
+	const earlier, later = "0.9.0", "1.0"
 	l := lab.New(t, "../../..")
 	image := l.ReleasedDisk(earlier)
 	l.Add(later, earlier, nil)

@@ -32,7 +32,7 @@ var (
 )
 
 // earlierRelease is the one that a cluster can be mixed with.
-const earlierRelease = "0.8.0"
+const earlierRelease = "0.9.0"
 
 func (w *world) earlierProgram() string {
 	dir, err := exec.Command("../../released", "binary", earlierRelease).Output()
