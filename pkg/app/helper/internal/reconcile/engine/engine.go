@@ -9,7 +9,6 @@ import (
 	"errors"
 	"fmt"
 	"os"
-	"slices"
 	"strings"
 	"sync"
 	"time"
@@ -134,13 +133,4 @@ func (e *Engine) RemoveNetwork(ctx context.Context, n state.Network) error {
 		return fmt.Errorf("cannot remove the network %s: %w", n.Name, err)
 	}
 	return nil
-}
-
-func (e *Engine) RemoveImage(ctx context.Context, name string) error {
-	image, err := e.Engine.ImageInspect(ctx, name)
-	if err != nil || slices.ContainsFunc(image.RepoTags, func(tag string) bool { return tag != name }) {
-		return unlessGone(err)
-	}
-	_, err = e.Engine.ImageRemove(ctx, name, client.ImageRemoveOptions{PruneChildren: true})
-	return err
 }
