@@ -2,6 +2,8 @@ package composefile
 
 import (
 	"io"
+	"net/http"
+	"net/http/httptest"
 	"os"
 	"path/filepath"
 	"strings"
@@ -27,16 +29,43 @@ func TestALookupTellsADroppedDigestFromAnOutage(t *testing.T) {
 	require.False(t, found[down].IsGone)
 }
 
-func TestARestoreKeepsAnImageWhoseTagIsGone(t *testing.T) {
+func TestADeployKeepsTheImageThatRunsIfItsTagIsGone(t *testing.T) {
 	repository, digest := publish(t)
 	running := project.Image{Name: repository + ":gone", Pinned: repository + ":gone@" + digest}
 	file := filepath.Join(t.TempDir(), "compose.yaml")
-	require.NoError(t, os.WriteFile(file, []byte("services: {web: {image: '"+running.Name+"'}}"), 0o600))
-	request := project.LoadRequest{Files: []string{file}, Pinned: map[string]project.Image{running.Name: running}}
-	_, err := testReader(t, request).load(t.Context(), io.Discard)
-	require.ErrorContains(t, err, "cannot resolve the image")
+	for _, policy := range []string{"", ", pull_policy: always"} {
+		require.NoError(t, os.WriteFile(file, []byte("services: {web: {image: '"+running.Name+"'"+policy+"}}"), 0o600))
+		for _, pulls := range []bool{false, true} {
+			request := project.LoadRequest{Files: []string{file}, Pull: pulls}
+			_, err := testReader(t, request).load(t.Context(), io.Discard)
+			require.ErrorContains(t, err, "cannot resolve the image", "it has never run")
+
+			request.Pinned = map[string]project.Image{running.Name: running}
+			r := testReader(t, request)
+			loaded, err := r.load(t.Context(), io.Discard)
+			require.NoError(t, err)
+			require.Equal(t, []project.Image{running}, loaded.Services[0].Images)
+			require.Contains(t, strings.Join(r.warnings, "\n"), "stays as it is, because its registry refuses it")
+		}
+	}
+}
+
+func TestOnlyARestoreGoesOnAfterARefusedLogin(t *testing.T) {
+	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
+		w.Header().Set("WWW-Authenticate", `Basic realm="test"`)
+		w.WriteHeader(http.StatusUnauthorized)
+	}))
+	defer server.Close()
+	host := server.Listener.Addr().String()
+	running := project.Image{Name: host + "/app:1", Pinned: "earlier"}
+	request := project.LoadRequest{Pinned: map[string]project.Image{running.Name: running}}
+	resolve := func() error {
+		_, err := newPinner(testReader(t, request), nil).resolve(t.Context(), running.Name, "")
+		return err
+	}
+	require.NoError(t, resolve(), "a public repository has been deleted")
+	request.Auth = []byte(`{"auths": {"` + host + `": {"auth": "YTpi"}}}`)
+	require.ErrorContains(t, resolve(), "cannot resolve the image")
 	request.KeepsGone = true
-	loaded, err := testReader(t, request).load(t.Context(), io.Discard)
-	require.NoError(t, err)
-	require.Equal(t, []project.Image{running}, loaded.Services[0].Images)
+	require.NoError(t, resolve())
 }

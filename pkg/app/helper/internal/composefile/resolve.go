@@ -59,7 +59,30 @@ func (p *pinner) resolve(ctx context.Context, written, policy string) (project.I
 	if err == nil {
 		return p.describe(ctx, written, withDigest(ref, p.digestToPin(ctx, ref, written, digest)))
 	}
+	_, runs := p.request.Pinned[written]
+	takesOwnCopy := policy != types.PullPolicyAlways && p.isInEngine(ctx, written)
+	if runs && !takesOwnCopy && p.isGone(ref, err) {
+		return p.keepRefused(written, err), nil
+	}
 	return p.withoutRegistry(ctx, written, policy, err)
+}
+
+// keepRefused lets a tag stand for the image that runs. A node that lacks that gets it from another node, or from the backups.
+func (p *pinner) keepRefused(written string, cause error) project.Image {
+	p.warnf("the image %s stays as it is, because its registry refuses it: %v", written, cause)
+	return p.request.Pinned[written]
+}
+
+// isGone reports whether a registry has deleted a tag. Docker Hub asks for a login if the whole repository is gone.
+// A login that it refuses is another matter, which the owner can fix.
+func (p *pinner) isGone(ref name.Reference, err error) bool {
+	response, responded := errors.AsType[*transport.Error](err)
+	if !responded {
+		return errdefs.IsNotFound(err)
+	}
+	login, loginErr := p.login(ref)
+	isAnonymous := loginErr == nil && login == project.Login{}
+	return response.StatusCode == http.StatusNotFound || response.StatusCode == http.StatusUnauthorized && isAnonymous
 }
 
 func withDigest(tag name.Reference, digest string) string {
@@ -111,9 +134,8 @@ func (p *pinner) refresh(ctx context.Context, ref name.Reference, written string
 		if err == nil {
 			return p.describe(ctx, written, withDigest(ref, p.digestToPin(ctx, ref, written, digest)))
 		}
-		if isRefusal(err) && p.request.KeepsGone {
-			p.warnf("the image %s stays as it is, because its registry refuses it: %v", written, err)
-			return p.request.Pinned[written], nil
+		if p.isGone(ref, err) || isRefusal(err) && p.request.KeepsGone {
+			return p.keepRefused(written, err), nil
 		}
 		if isRefusal(err) {
 			return project.Image{}, fmt.Errorf("cannot resolve the image %s: %w; 'pull_policy: missing' keeps the one that runs", written, err)
