@@ -21,6 +21,7 @@ services:
   web:
     image: 127.0.0.1:5000/app:1
     command: sh -c 'test $$(cat /version) != bad && exec sleep 9999'
+    network_mode: none
     x-corebox: {auto-update: "* * * * *"}
   worker: {image: 127.0.0.1:5000/app:1, command: sleep 9999}
   db: {image: 127.0.0.1:5000/db:1, command: sleep 9999, volumes: [/rows], x-corebox: {auto-update: "* * * * *"}}`)
@@ -88,11 +89,13 @@ func TestAnUpdateAndAFailedDeployHaveAWayBackToTheData(t *testing.T) {
 	n.push("db:1", "one")
 	n.WriteFile("/shop/compose.yaml", `
 x-corebox: {settle: 2s}
+networks: {apart: }
 services:
   web:
     image: 127.0.0.1:5000/app:1
     command: sh -c 'test $$(cat /version) != bad && exec sleep 9999'
     stop_grace_period: 1s
+    networks: [apart]
     x-corebox: {auto-update: "* * * * *"}
   db: {image: 127.0.0.1:5000/db:1, `+politely+`, volumes: [/rows], x-corebox: {backup: {`+v.settings("db")+`, live: true, trial: "off"}}}`)
 	n.says("cd shop; appctl deploy")

@@ -20,6 +20,9 @@ func (s Service) UpdateConfig() UpdateConfig {
 // StartFirst is the order in which a new container starts before the old container stops.
 const StartFirst = "start-first"
 
+// StopFirst is the opposite order. Written out, it accepts downtime for the sake of a Transaction.
+const StopFirst = "stop-first"
+
 // WithDefaultOrder gives an order to a service that has no deploy.update_config.
 func (s Service) WithDefaultOrder(order string) Service {
 	deploy := object{}

@@ -89,7 +89,7 @@ func (s settings) compose(application, crashing string) string {
 		line(true, "    volumes:\n      - %s:/faults:ro", faultsDir)
 	}
 	line(true, "name: %s\nx-corebox: {settle: 2s, timeout: 1m}", application)
-	line(true, "volumes: {orders: , cache: }\nsecrets: {token: {external: true}}\nservices:")
+	line(true, "volumes: {orders: , cache: }\nsecrets: {token: {external: true}}\nnetworks: {apart: }\nservices:")
 
 	service("db", s["db"], "DISK_QUOTA=value-"+s["quota"])
 	line(true, "      - orders:/orders\n      - ./uploads:/uploads")
@@ -110,6 +110,7 @@ func (s settings) compose(application, crashing string) string {
 
 	if s["worker"] != "" {
 		service("worker", "latest")
+		line(true, "    networks: [apart]") // or its update would wait for a day, for the sake of the database
 		line(true, `    x-corebox: {auto-update: "* * * * *"}`)
 	}
 	return file.String()

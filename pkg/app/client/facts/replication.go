@@ -16,7 +16,7 @@ const surveyPatience = 15 * time.Second
 func (r *Reader) readReplication(ctx context.Context, c *Change) {
 	ctx, cancel := context.WithTimeout(ctx, surveyPatience)
 	defer cancel()
-	if c.IsRevision && len(c.Arrivals) == 0 && !c.Intent.NoBackup && len(c.ChangedWithData()) > 0 {
+	if c.MayBeTransaction(c.Intent) {
 		r.readTiesOfUpgrade(ctx, c)
 	}
 	for _, a := range c.Arrivals {

@@ -47,7 +47,7 @@ func backUpFirst(f Facts, i Intent, risks []Risk) (step Step, unprotected []Risk
 		required = State{Services: declared}.names()
 	}
 	isUpgrade := len(irreversible) > 0 || slices.ContainsFunc(f.Wanted.Services, func(s Service) bool { return upgrades(f, i, s) })
-	canMigrate := isUpgrade || reconfigures(f)
+	canMigrate := isUpgrade || reconfigures(f) || willCloseForClient(f, i)
 	step = Step{Action: SaveFirst, Services: required}
 	skip := func(why string) { unprotected = []Risk{{Kind: BackupSkipped, Detail: why}} }
 	switch {

@@ -73,7 +73,7 @@ const (
 	ScaledToZero
 	VariableEmptied
 	Irreversible    // a step that no revert undoes; Detail says why
-	MayMigrate      // another image starts that can reach the data of the services in Object
+	MayMigrate      // another image starts that can reach the data of the services in Object; Detail may suggest a transaction
 	NoWayBack       // a failed upgrade leaves the data as the new version has made it; Detail says why
 	ReplicationEnds // of a database; Detail continues the name of its Service
 	DataGivenUp     // Detail is the node on which it stays

@@ -94,7 +94,8 @@ func (r Risk) Text(words advice.Words, application string) string {
 	case Irreversible:
 		return fmt.Sprintf("the change of %s cannot be undone: %s", service, r.Detail)
 	case MayMigrate:
-		return fmt.Sprintf("%s gets another image, which may migrate the data of %s, or not understand it; a rollback takes no data back", service, r.Object)
+		const format = "%s gets another image, which may migrate the data of %s, or not understand it; a rollback takes no data back; %s"
+		return strings.TrimSuffix(fmt.Sprintf(format, service, r.Object, r.Detail), "; ")
 	case NoWayBack:
 		return fmt.Sprintf("if the upgrade fails, the data of %s does not go back by itself, because %s", application, r.Detail)
 	case DataGivenUp:
@@ -249,7 +250,7 @@ func (s Step) Text() string {
 		return "backs up " + services
 	case RollOut:
 		if s.IsTransaction {
-			return "is closed until the new version works; if that fails, the old version comes back with its data"
+			return "is closed until the new version works; if that fails, the old version comes back with its data on the node; writes to outside servers stay"
 		}
 	case StartProxy:
 		return "starts the proxy for HTTPS on " + nodes

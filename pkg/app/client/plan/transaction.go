@@ -15,14 +15,17 @@ import (
 // This file decides whether an upgrade is a project.Transaction. Its data may go back unasked only if all of it can, and
 // if nobody else can have written to it. See docs/adr/0213-transactions.md.
 
-// asTransaction takes a plan that has its risks and its steps. It leaves a plan alone unless that stops a service with data
-// for a change, after a backup.
+// asTransaction takes a plan that has its risks and its steps. It leaves a plan alone unless that has a backup first, and
+// then stops a service with data or a client of a database for a change.
 func (p Plan) asTransaction(f Facts, i Intent, first Step) Plan {
 	stopsData := slices.ContainsFunc(f.ChangedWithData(), func(name string) bool {
 		wanted, _ := f.Wanted.Find(name)
 		return goesDown(f, wanted, nil)
 	})
-	if !f.IsRevision || !stopsData || len(first.Services) == 0 || len(f.Arrivals) > 0 || f.Now.Name != f.Wanted.Name {
+	if !stopsData && !f.closesForClient(i) {
+		return p.suggestingTransaction(f, i)
+	}
+	if !f.IsRevision || len(first.Services) == 0 || len(f.Arrivals) > 0 || f.Now.Name != f.Wanted.Name {
 		return p
 	}
 	if why := obstacleToTransaction(f, i, first); why != "" {
@@ -36,6 +39,32 @@ func (p Plan) asTransaction(f Facts, i Intent, first Step) Plan {
 		p.Steps[at].Optional, p.Steps[at].IsTransaction = nil, step.Action == RollOut
 	}
 	return p
+}
+
+// suggestingTransaction tells whoever deploys a client of a database how to get a way back, if there would be one.
+func (p Plan) suggestingTransaction(f Facts, i Intent) Plan {
+	for at, r := range p.Risks {
+		wanted, _ := f.Wanted.Find(r.Service)
+		if r.Kind == MayMigrate && i.Verb == Deploy && f.changesClient(wanted) && couldBeTransaction(f, i) {
+			p.Risks[at].Detail = "'order: stop-first' in its deploy.update_config closes the site meanwhile, so that a failure takes the data back"
+		}
+	}
+	return p
+}
+
+// willCloseForClient reports whether a change of a client is a transaction. Its backup may then stop services.
+func willCloseForClient(f Facts, i Intent) bool { return f.closesForClient(i) && couldBeTransaction(f, i) }
+
+// couldBeTransaction reports whether nothing is in the way of one, if the backup before it may stop the site.
+func couldBeTransaction(f Facts, i Intent) bool {
+	var all Step
+	for _, s := range f.Now.Services {
+		if s.Tasks().Backup != nil {
+			all.Services = append(all.Services, s.Name)
+		}
+	}
+	isSavedFirst := len(all.Services) > 0 && !i.NoBackup && !f.Wanted.declinesBackupFirst()
+	return f.IsRevision && len(f.Arrivals) == 0 && isSavedFirst && obstacleToTransaction(f, i, all) == ""
 }
 
 // refusalOfInterruption keeps another change from ending a transaction by accident. That would cut its migration short, and the
@@ -95,7 +124,7 @@ func obstacleOfService(f Facts, i Intent, s Service) string {
 			return step.OtherWriters
 		}
 	}
-	switch variable := foreignDatabase(f, s); {
+	switch variable, servers := foreignDatabase(f, s), f.usedDatabases(s.Name); {
 	case s.Lock != nil:
 		return "has standbys"
 	case stays && existed && now.RunsLike(wanted.Service) && isQueueInMemory(s):
@@ -112,6 +141,8 @@ func obstacleOfService(f Facts, i Intent, s Service) string {
 		return "has an option for its data in this command"
 	case variable != "":
 		return fmt.Sprintf("names a database or a queue outside the application in %s, whose data would stay as it is", variable)
+	case servers != "":
+		return fmt.Sprintf("uses a database or a queue outside the application at %s, whose data would stay as it is", servers)
 	}
 	return entrance.Obstacle(s.Service)
 }
@@ -140,8 +171,9 @@ func unsavedPlace(f Facts, now Service, first Step) string {
 // foreignDatabase returns a variable that leads a service to a database or a queue which the application does not have, or "".
 // The new version would change that for good, and a job that it takes from there would be lost with the data.
 func foreignDatabase(f Facts, s Service) string {
-	const stores = `DB|DATABASE|DATASOURCE|POSTGRES(QL)?|PG|MYSQL|MARIADB|MONGO(DB)?|REDIS|VALKEY|AMQP|RABBITMQ|BROKER|QUEUE|KAFKA|NATS`
-	isForStore := regexp.MustCompile(`(?i)(^|_)(` + stores + `)((_\w*)?HOST(NAME)?|_*(SERVERS?|ADDR(ESS)?|URL|URI|DSN|CONNECTION_?STRING))$`)
+	const stores = `DB|DATABASE|DATASOURCE|POSTGRES(QL)?|PG|(MS|MY)?SQL|MARIADB|MONGO(DB)?|REDIS|VALKEY|AMQP|RABBITMQ|BROKER|QUEUE|KAFKA|NATS`
+	isForStore := regexp.MustCompile(`(?i)(^|_)(` + stores + `)((_\w*)?HOST(NAME)?|_*(SERVERS?|ADDR(ESS)?|URL|URI|DSN|CONNECTION_?STRING))$|^ConnectionStrings(__|:)`)
+	hasIPv6Host := regexp.MustCompile(`(?i)(^|[@/=])\[?[23f][0-9a-f]{3}:[0-9a-f]*:[0-9a-f:]+(\]|$)`)
 	leadsToStore := regexp.MustCompile(`(?i)^(jdbc:)?(postgres(ql)?|mysql2?|mariadb|mongodb|sqlserver|rediss?|amqps?|nats)(\+\w+)?://`)
 	own := []string{"localhost", "127.0.0.1"}
 	for _, other := range slices.Concat(f.Now.Services, f.Wanted.Services) {
@@ -160,7 +192,8 @@ func foreignDatabase(f Facts, s Service) string {
 		}
 		hosts := project.HostsIn(setting.name + "=" + setting.value)
 		isOwn := func(host string) bool { return slices.Contains(own, host) }
-		if len(hosts) > 0 && !slices.ContainsFunc(hosts, isOwn) {
+		hasHost := len(hosts) > 0 || hasIPv6Host.MatchString(setting.value)
+		if hasHost && !slices.ContainsFunc(hosts, isOwn) {
 			return setting.name
 		}
 	}

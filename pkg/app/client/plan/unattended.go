@@ -3,22 +3,36 @@ package plan
 import (
 	"slices"
 
+	"github.com/dustin/go-humanize/english"
+
 	"github.com/corebox-os/corebox/pkg/model/project"
 )
 
 // This file decides which images an automatic update may start on data. See docs/adr/0218-automatic-updates-with-data.md.
 
-// HasTagOnData reports whether a service with data has a tag, so that following it needs a transaction.
+// HasTagOnData reports whether following a tag needs a transaction: a service with that tag has data, or follows it and can reach a database.
 func HasTagOnData(group string, services []project.Service, tag string) bool {
-	isOnData := func(s project.Service) bool { return len(s.Data) > 0 && !s.Once && s.Tag() == tag }
+	isOnData := func(s project.Service) bool {
+		if s.Once || s.Tag() != tag {
+			return false
+		}
+		return len(s.Data) > 0 || s.AutoUpdate() != "" && len(databasesOf(s, services)) > 0
+	}
 	return group != project.ProxyGroup && slices.ContainsFunc(services, isOnData)
 }
 
 // WhyOnlyReported returns why auto-update cannot give a service a new image, as far as the definitions tell, or "".
 func (s State) WhyOnlyReported(service Service) string {
 	why := service.WhyNewImageIsIrreversible(s.Name, s.definitions())
-	if why == "" || !HasTagOnData(s.Name, s.definitions(), service.Tag()) {
+	if !HasTagOnData(s.Name, s.definitions(), service.Tag()) {
 		return why
+	}
+	isIrreversible := why != ""
+	if databases := databasesOf(service.Service, s.definitions()); why == "" && len(databases) > 0 {
+		why = "it can migrate the data of " + english.WordSeries(databases, "and")
+	}
+	if why == "" { // another service with its tag has the reason, and holds both back
+		return ""
 	}
 	hasBackups := slices.ContainsFunc(s.Services, func(other Service) bool { return other.Tasks().Backup != nil })
 	switch {
@@ -30,7 +44,7 @@ func (s State) WhyOnlyReported(service Service) string {
 		return why + ", and the application runs on several nodes"
 	}
 	for _, other := range s.Services {
-		if other.Tag() == service.Tag() && other.AutoUpdate() == "" {
+		if isIrreversible && other.Tag() == service.Tag() && other.AutoUpdate() == "" {
 			return "service " + other.Name + " has the same image, and no auto-update"
 		}
 	}

@@ -20,7 +20,13 @@ func TestWhichServicesAutoUpdateOnlyReports(t *testing.T) {
 	require.Empty(t, why(db, web))
 	require.Empty(t, why(following(worker), db))
 	require.Empty(t, why(db, service("web", "1")), "another image needs no auto-update")
-	require.Empty(t, why(web, service("db", "1").keeping(rows)), "a service without data needs no backups")
+	require.Empty(t, why(web, service("api", "1")), "a service that reaches no data needs no backups")
+	require.Empty(t, why(web, db))
+	twin := service("twin", "1")
+	twin.Images = web.Images
+	require.Empty(t, why(web, twin, db), "a service without data may keep its image")
+	require.Equal(t, "it can migrate the data of db, and the application has no backups", why(web, service("db", "1").keeping(rows)))
+	require.Equal(t, "it can migrate the data of db, and the application runs on several nodes", why(web.on("n1", "n2"), db))
 	require.Equal(t, "it has data, and the application has no backups", why(following(service("db", "1").keeping(rows))))
 	require.Contains(t, why(db, web.on("n2")), "several nodes")
 	require.Contains(t, why(db, service("web", "1", project.TasksKey, `{"noBackupFirst": true}`)), "backup-before-deploy")
@@ -34,6 +40,8 @@ func TestWhichTagsAreOnData(t *testing.T) {
 	require.False(t, isOnData("shop", service("web", "1")))
 	require.False(t, isOnData("shop", migration("1").keeping(rows)))
 	require.False(t, isOnData(project.ProxyGroup, database("1")))
+	web := service("web", "1").Service
+	require.True(t, HasTagOnData("shop", []project.Service{web.WithAutoUpdate("daily"), database("1").Service}, web.Tag()))
 }
 
 func TestOnlyATransactionRunsUnattended(t *testing.T) {

@@ -65,7 +65,7 @@ func goesBack(f Facts, i Intent, wanted Service) bool {
 
 // withAdditional returns the step that saves the required services, and all others that it can. The risks name the rest.
 func withAdditional(f Facts, i Intent, candidates []Service, required []string) (step Step, skipped []Risk) {
-	step = Step{Action: SaveFirst, Spares: keptServing(f, required)}
+	step = Step{Action: SaveFirst, Spares: keptServing(f, i, required)}
 	for _, s := range candidates {
 		if slices.Contains(required, s.Name) {
 			step.Services = append(step.Services, s.Name)
@@ -97,9 +97,9 @@ func hasDataAtStake(f Facts, now Service) bool {
 }
 
 // keptServing names the services that somebody can use before, during and after the change, and its required backups.
-func keptServing(f Facts, required []string) (names []string) {
+func keptServing(f Facts, i Intent, required []string) (names []string) {
 	isDown := func(s Service) bool { return goesDown(f, s, required) }
-	isSiteDown := stopsSite(f, isDown)
+	isSiteDown := stopsSite(f, isDown) || willCloseForClient(f, i)
 	for _, wanted := range f.Wanted.Services {
 		now, _ := f.Now.Find(wanted.Name)
 		isUsed := !isSiteDown || len(f.needsFor(now.Name)) > 0 // by visitors, or by other applications

@@ -176,7 +176,7 @@ func TestWhichServicesKeepServing(t *testing.T) {
 		"the last running front stops":      {same(db, front(web), front(admin).stopped()).planning("n1", "web", stops), nil},
 		"another application uses a server": {shared.planning("n1", "web", stops), []string{"db"}},
 	} {
-		require.Equal(t, test.want, keptServing(test.facts, nil), name)
+		require.Equal(t, test.want, keptServing(test.facts, Intent{}, nil), name)
 	}
 }
 

@@ -5,6 +5,7 @@ package autoupdate
 import (
 	"context"
 	"maps"
+	"slices"
 	"time"
 
 	"github.com/corebox-os/corebox/pkg/app/client/catalog"
@@ -57,7 +58,13 @@ func aged(t catalog.TagCheck, found project.Lookup, gained time.Duration) catalo
 	return t
 }
 
-// mayBegin reports whether a service with data may get what its tag stands for now. An update that has missed its window
+// setsWindow reports whether a service's schedule counts for all followers of its tag. The services with data decide, if there are any.
+func setsWindow(s project.Service, followers []project.Service) bool {
+	hasData := func(s project.Service) bool { return len(s.Data) > 0 }
+	return hasData(s) || !slices.ContainsFunc(followers, hasData)
+}
+
+// mayBegin reports whether a service on data may get what its tag stands for now. An update that has missed its window
 // waits for the next one.
 func mayBegin(s project.Service, t catalog.TagCheck, found project.Lookup, now time.Time) bool {
 	schedule, err := cron.Parse(s.AutoUpdate())
@@ -69,7 +76,7 @@ func mayBegin(s project.Service, t catalog.TagCheck, found project.Lookup, now t
 	return isInWindow && t.Candidate == found.Content && t.Age >= leastAge
 }
 
-// watchTags looks at the tags of services with data between their checks, to know since when they have had their images.
+// watchTags looks at the tags that are on data between their checks, to know since when they have had their images.
 // It reports whether that has changed some check.
 func (c tags) watchTags(ctx context.Context, group string, services []project.Service, checks map[string]catalog.TagCheck, now time.Time) bool {
 	before := maps.Clone(checks)

@@ -74,3 +74,10 @@ func TestACheckFromTheFutureHoldsNothingUp(t *testing.T) {
 	require.Empty(t, dueServices(services, map[string]catalog.TagCheck{"db": {At: now}}, now))
 	require.Len(t, dueServices(services, map[string]catalog.TagCheck{"db": {At: now.AddDate(10, 0, 0)}}, now), 1)
 }
+
+func TestTheServicesWithDataSetTheWindowOfTheirTag(t *testing.T) {
+	site, withData := project.Service{Name: "web"}, project.Service{Name: "files", Data: []string{"the volume files"}}
+	require.True(t, setsWindow(site, []project.Service{site}))
+	require.False(t, setsWindow(site, []project.Service{site, withData}))
+	require.True(t, setsWindow(withData, []project.Service{site, withData}))
+}
