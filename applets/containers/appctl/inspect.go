@@ -32,7 +32,7 @@ func (a *verbs) inspectCommands() []*ucli.Command {
 			ctl.FormatFlag(), ctl.TimeoutFlag(30*time.Second)),
 		Action: a.logs,
 	}, {
-		Name: "history", Usage: "List the revisions", Description: "appctl history", Flags: []ucli.Flag{ctl.FormatFlag()}, Action: a.History,
+		Name: "history", Usage: "List the revisions, and what each has changed", Description: "appctl history", Flags: []ucli.Flag{ctl.FormatFlag()}, Action: a.History,
 	}, {
 		Name: "exec", ArgsUsage: "SERVICE [COMMAND [ARG...]]", Usage: "Run a command, or /bin/sh, in a container of a service", Description: "appctl exec db psql",
 		Flags: without(sessions[0].Flags), Action: a.inService,

@@ -18,36 +18,6 @@ import (
 	"github.com/corebox-os/corebox/pkg/base/size"
 )
 
-// History lists the revisions of the group that is the first operand.
-func (c *Command) History(ctx *ucli.Context) error {
-	var spec rollout.Group
-	var state rollout.Rollout
-	err := c.WithClient(ctx, func(client *apps.Client) (err error) {
-		spec, state, err = client.History(ctx.Context, ctx.Args().First())
-		return err
-	})
-	if err != nil {
-		return err
-	}
-	type entry struct {
-		rollout.Revision
-		Phase rollout.Phase `json:"phase"`
-	}
-	var entries []entry
-	rows := [][]string{{"REVISION", "TIME", "AUTHOR", "SELECTOR", "CONFIG", "PHASE", "NOTE"}}
-	for _, r := range spec.Revisions {
-		phase := cmp.Or(state.Earlier[r.Number], "pending")
-		if r.Is(state.Target) {
-			phase = state.Phase
-		}
-		entries = append(entries, entry{r, phase})
-		rows = append(rows, []string{
-			fmt.Sprint(r.Number), r.Time.Format(time.RFC3339), r.Author, DescribeSelector(r), fmt.Sprintf("%.12s", cmp.Or(r.Digest, "(deleted)")), string(phase), r.Note,
-		})
-	}
-	return ctl.PrintRows(c.Out, ctx, entries, rows)
-}
-
 // Snapshots lists those that a restore with an intent could choose from.
 func (c *Command) Snapshots(ctx *ucli.Context, i apps.Intent) error {
 	var all []facts.Snapshot

@@ -68,7 +68,7 @@ volumes: {uploads: , cache: , both: , index: , reports: }`))
 	output := n.says(v.setting(), "keep outside the cluster", "can delete the backups of all", "paused other, twin, web and worker", "backed up report")
 	require.NotContains(t, output, "backed up own")
 	require.Equal(t, started, n.start("shop-web-1"))
-	n.says("appctl history -p shop | wc -l", "2")
+	n.says("appctl history -p shop -o json | jq length", "1")
 	require.Regexp(t, `shop_uploads n1 \S+ 8.0K 20\S+ \S+ UTC, verified by reading its files; saved as files, in a pause`, n.says("appctl status -p shop", "none; the project leaves it out"))
 	n.refuses(strings.Replace(v.setting(), clusterPassword, "another-password", 1), "another password")
 

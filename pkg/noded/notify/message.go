@@ -26,7 +26,7 @@ const (
 	requestTimeout = 10 * time.Second
 )
 
-// message returns a text with as much of the news as fits, and that part. Warnings and ends come last.
+// message returns a text with as much of the news as fits, and that part. Warnings, ends and updates come last.
 func (n news) message() (text string, part news) {
 	var lines strings.Builder
 	left := 0
@@ -49,6 +49,11 @@ func (n news) message() (text string, part news) {
 	for _, e := range n.ended {
 		if fits(e.String()) {
 			part.ended = append(part.ended, e)
+		}
+	}
+	for _, u := range n.updates {
+		if fits(u.String()) {
+			part.updates = append(part.updates, u)
 		}
 	}
 	if left > 0 {

@@ -47,6 +47,9 @@ type notifier struct {
 	// sent is ahead of the store's record while that cannot be written, as when the store is full.
 	sent         record
 	sentRevision int64
+	// announced is ahead in the same way.
+	announced         announced
+	announcedRevision int64
 
 	markedAt *int64 // the revision of the settings with which layout.NoAlerts is known to agree
 
@@ -108,6 +111,9 @@ func (n *notifier) round(ctx context.Context, s stored, now time.Time) {
 	if s.sentRevision != n.sentRevision {
 		n.sent, n.sentRevision = s.sent, s.sentRevision
 	}
+	if s.announcedRevision != n.announcedRevision {
+		n.announced, n.announcedRevision = maps.Clone(s.announced), s.announcedRevision
+	}
 	if isOff(s.settings) {
 		clear(n.tracker)
 		return
@@ -131,7 +137,12 @@ func (n *notifier) round(ctx context.Context, s stored, now time.Time) {
 		n.beats.Go(func() { n.report(heartbeatTopic, beat(ctx, s.settings)) })
 	}
 	if s.settings.Webhook != "" && !now.Before(n.nextPost) {
-		n.deliver(ctx, n.tracker.due(v, n.sent, s.settings.Delay), now)
+		due := n.tracker.due(v, n.sent, s.settings.Delay)
+		due.updates = n.findUpdates(call, v.stable, now)
+		n.deliver(ctx, due, now)
+	}
+	if !maps.Equal(n.announced, s.announced) {
+		n.save(ctx, isAt(updatesKey, s.announcedRevision), clientv3.OpPut(updatesKey, encode(n.announced)))
 	}
 	if !maps.Equal(n.sent, s.sent) {
 		n.save(ctx, isAt(sentKey, s.sentRevision), clientv3.OpPut(sentKey, encode(n.sent)))
@@ -160,6 +171,9 @@ func (n *notifier) deliver(ctx context.Context, due news, now time.Time) {
 	}
 	n.failingSince = time.Time{}
 	n.sent = n.tracker.after(n.sent, part)
+	for _, u := range part.updates {
+		n.announced[u.group] = u.Number
+	}
 }
 
 // save also works while noded stops. After a failure, the next round finds the same difference.

@@ -13,12 +13,13 @@ import (
 
 // stored is all that is below layout.Notifications.
 type stored struct {
-	settings notifyconf.Settings
-	damage   error // of the settings, which are then off
-	sent     record
-	tests    map[string]test // by key
+	settings  notifyconf.Settings
+	damage    error // of the settings, which are then off
+	sent      record
+	announced announced
+	tests     map[string]test // by key
 
-	revision, settingsRevision, sentRevision int64
+	revision, settingsRevision, sentRevision, announcedRevision int64
 }
 
 // load needs a quorum, unless an option says otherwise.
@@ -38,6 +39,9 @@ func load(ctx context.Context, store clientv3.KV, options ...clientv3.OpOption) 
 		case sentKey:
 			s.sentRevision = kv.ModRevision
 			_ = json.Unmarshal(kv.Value, &s.sent) // what it has lost is sent again
+		case updatesKey:
+			s.announcedRevision = kv.ModRevision
+			_ = json.Unmarshal(kv.Value, &s.announced) // likewise
 		default:
 			var t test
 			_ = json.Unmarshal(kv.Value, &t) // a damaged one names no node
@@ -47,7 +51,7 @@ func load(ctx context.Context, store clientv3.KV, options ...clientv3.OpOption) 
 	return s, nil
 }
 
-func encode[T notifyconf.Settings | record | test](value T) string {
+func encode[T notifyconf.Settings | record | announced | test](value T) string {
 	text, _ := json.Marshal(value) // strings and numbers always encode
 	return string(text)
 }

@@ -66,13 +66,15 @@ type view struct {
 	down         map[string]bool     // has all nodes
 	all          []finding.Finding   // also those that are pending
 	deploying    map[string]bool     // the groups whose rollout has no outcome yet
+	stable       map[string]int      // the last completed revision of each group
 	lacksReplica bool                // one is down
 }
 
 // news is the content of one message.
 type news struct {
-	begun []finding.Finding
-	ended []end
+	begun   []finding.Finding
+	ended   []end
+	updates []update
 }
 
 type end struct {
@@ -80,7 +82,7 @@ type end struct {
 	nodeIsGone bool
 }
 
-func (n news) isEmpty() bool { return len(n.begun)+len(n.ended) == 0 }
+func (n news) isEmpty() bool { return len(n.begun)+len(n.ended)+len(n.updates) == 0 }
 
 // A tracker measures how long problems were seen, by subject. It has no clock, and does no I/O.
 type tracker map[string]timing

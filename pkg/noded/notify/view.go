@@ -60,7 +60,7 @@ func readReboots(ctx context.Context, store clientv3.KV, nodes []overview.Node) 
 }
 
 func newView(cluster overview.Cluster, groups []rollout.Status, rebooting map[string]bool) view {
-	v := view{findings: map[string]sighting{}, down: map[string]bool{}, all: cluster.Findings(groups), deploying: map[string]bool{}}
+	v := view{findings: map[string]sighting{}, down: map[string]bool{}, all: cluster.Findings(groups), deploying: map[string]bool{}, stable: map[string]int{}}
 	changing, awaitsReboot := map[string]bool{}, map[string]bool{} // nodes, and groups
 	for _, n := range cluster.Nodes {
 		v.down[n.Name] = n.Status == nil
@@ -70,7 +70,7 @@ func newView(cluster overview.Cluster, groups []rollout.Status, rebooting map[st
 		}
 	}
 	for _, g := range groups {
-		v.deploying[g.Name] = !g.Settled()
+		v.deploying[g.Name], v.stable[g.Name] = !g.Settled(), g.Stable.Number
 		for _, m := range g.Members {
 			changing[m.Node] = changing[m.Node] || m.Standing == rollout.Applying
 			awaitsReboot[g.Name] = awaitsReboot[g.Name] || rebooting[m.Node]

@@ -83,11 +83,11 @@ func (c *Client) RestartOn(ctx context.Context, name string, nodes []registry.No
 }
 
 // History returns a group's revisions and its rollout.
-func (c *Client) History(ctx context.Context, name string) (rollout.Group, rollout.Rollout, error) {
+func (c *Client) History(ctx context.Context, name string) ([]catalog.PastRevision, error) {
 	if err := c.reader().NeedCatalog(ctx); err != nil {
-		return rollout.Group{}, rollout.Rollout{}, err
+		return nil, err
 	}
-	return c.groups().History(name)
+	return c.groups().PastRevisions(ctx, name)
 }
 
 // FindingsOf returns what a node of any release reports.

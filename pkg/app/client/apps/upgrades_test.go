@@ -153,17 +153,52 @@ func (c *cluster) followTags() (warnings func() string) {
 	}
 }
 
-func TestAnAutomaticUpdateGetsABackupFirst(t *testing.T) {
+// ageTag lets auto-update take the new image of a service at once.
+func (c *cluster) ageTag(service string) {
+	c.put(catalog.TagChecks+"shop", encode(map[string]catalog.TagCheck{service: {Age: 24 * time.Hour}}))
+}
+
+func TestAnAutomaticUpdateOfASiteIsATransactionWithItsDatabase(t *testing.T) {
 	c := newUndeclaredShop(t)
-	c.put(layout.Live+"n1", encode(registry.Status{Compose: project.Routing}))
-	want, warnings := c.view(), c.followTags()
-	want.Web = "moved" // and not db, whose node knows no transactions
+	c.ageTag("web")
+	want := c.view()
+	c.followTags()
+	want.Web = "moved" // and not db, whose image is too young
 	require.Eventually(t, func() bool { return c.view().Web == want.Web }, 5*time.Minute, 100*time.Millisecond)
 	c.settle()
 	require.Equal(t, want, c.view())
-	require.Contains(t, warnings(), "it is not updated, because a failure would not take the data back: n1 runs an earlier release")
+	terms, err := keys.Get(t.Context(), c.store, keys.Terms("shop"))
+	require.NoError(t, err)
+	require.Contains(t, string(terms), `"transaction":{"node":"n1"`)
 	require.Empty(t, c.exposed)
 	c.says(yes(Intent{Verb: Rollback, DryRun: true}), wayBackTo(c.snapshots[0], 2))
+}
+
+func TestAnAutomaticUpdateOfASiteIsHeldBackWithoutATransaction(t *testing.T) {
+	c := newUndeclaredShop(t)
+	c.put(layout.Live+"n1", encode(registry.Status{Compose: project.Routing}))
+	c.ageTag("web")
+	warnings := c.followTags()
+	c.changesNothing(func() {
+		const want = `"image web":"its tag has moved, and it is not updated, because a failure would not take the data back: n1 runs an earlier release`
+		require.Eventually(t, func() bool { return strings.Contains(warnings(), want) }, 5*time.Minute, 100*time.Millisecond)
+	})
+}
+
+func TestTheHistoryComparesARevisionWithWhatRanBeforeIt(t *testing.T) {
+	c := newUndeclaredShop(t)
+	c.locked(func() { c.broken = "web" })
+	c.fail(upgrade("bad"), "")
+	c.locked(func() { c.broken = "" })
+	c.succeed(upgrade("2"))
+	all, err := (&Client{Store: c.store, Access: c.access, Nodes: c}).History(t.Context(), "shop")
+	require.NoError(t, err)
+	require.Len(t, all, 3)
+	require.Contains(t, all[0].Changes[0].Changes, "added")
+	require.Len(t, all[2].Changes, 1)
+	require.Equal(t, "web", all[2].Changes[0].Service)
+	require.NotEqual(t, all[2].Changes[0].Image, all[2].Changes[0].FormerImage)
+	require.Equal(t, all[1].Changes[0].FormerImage, all[2].Changes[0].FormerImage, "revision 2 was reverted")
 }
 
 func TestAnAutomaticUpdateOfDataIsATransactionAfterADay(t *testing.T) {
@@ -190,6 +225,7 @@ func TestAnAutomaticUpdateOfDataIsATransactionAfterADay(t *testing.T) {
 func TestAnAutomaticUpdateWaitsForABackupThatWorks(t *testing.T) {
 	c := newUndeclaredShop(t)
 	c.locked(func() { c.backupsFail = true })
+	c.ageTag("web")
 	warnings := c.followTags()
 	c.changesNothing(func() {
 		require.Eventually(t, func() bool { return strings.Contains(warnings(), "the backup before that has failed") }, 5*time.Minute, 100*time.Millisecond)

@@ -1,0 +1,57 @@
+package catalog
+
+import (
+	"cmp"
+	"context"
+	"slices"
+
+	"github.com/corebox-os/corebox/pkg/app/client/plan"
+	"github.com/corebox-os/corebox/pkg/app/rollout"
+)
+
+// This file says what each revision of a group has changed.
+
+// A PastRevision is an entry of a group's history.
+type PastRevision struct {
+	rollout.Revision
+	Phase rollout.Phase `json:"phase"`
+	// Changes are those from the last completed revision before it. A config for nodes has none, and neither has a damaged project.
+	Changes []plan.ServiceChange `json:"changes,omitempty"`
+}
+
+// PastRevisions returns a group's history, from its oldest revision on.
+func (c *Catalog) PastRevisions(ctx context.Context, name string) ([]PastRevision, error) {
+	group, state, err := c.History(name)
+	if err != nil {
+		return nil, err
+	}
+	if slices.ContainsFunc(group.Revisions, func(r rollout.Revision) bool { return len(r.Services) > 0 }) {
+		c.PastServices(ctx, name) // which reads all definitions at once
+	}
+	var all []PastRevision
+	var before plan.State
+	isBeforeKnown := len(group.Revisions) > 0 && group.Revisions[0].Number == 1 // the history forgets its oldest revisions
+	for _, r := range group.Revisions {
+		past := PastRevision{Revision: r, Phase: cmp.Or(state.Earlier[r.Number], "pending")}
+		if r.Is(state.Target) {
+			past.Phase = state.Phase
+		}
+		var after plan.State
+		var damage error
+		if len(r.Services) > 0 {
+			after, damage = c.StateAt(ctx, name, r)
+		}
+		switch {
+		case damage != nil:
+		case isBeforeKnown:
+			past.Changes = plan.ChangesBetween(before, after)
+		default:
+			past.Changes = plan.ImagesOf(after)
+		}
+		if c.WasDone(name, r) {
+			before, isBeforeKnown = after, damage == nil
+		}
+		all = append(all, past)
+	}
+	return all, c.Err()
+}

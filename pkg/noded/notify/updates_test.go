@@ -1,0 +1,56 @@
+package notify
+
+import (
+	"net/http"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/corebox-os/corebox/pkg/app/client/catalog"
+	"github.com/corebox-os/corebox/pkg/app/client/plan"
+	"github.com/corebox-os/corebox/pkg/app/rollout"
+	"github.com/corebox-os/corebox/pkg/app/store/keys"
+	"github.com/corebox-os/corebox/pkg/app/store/records"
+	"github.com/corebox-os/corebox/pkg/cluster/notifyconf"
+	"github.com/corebox-os/corebox/pkg/model/project"
+)
+
+func TestEachSuccessfulUpdateArrivesOnce(t *testing.T) {
+	f := newFixture(t)
+	f.put(notifyconf.Key, encode(notifyconf.Settings{Webhook: f.url, Template: notifyconf.Placeholder, Delay: notifyconf.DefaultDelay}))
+	var group rollout.Group
+	state := rollout.Rollout{Earlier: map[int]rollout.Phase{}}
+	store := func(author string, phase rollout.Phase, age time.Duration) {
+		r := rollout.Revision{Number: len(group.Revisions) + 1, Author: author, Note: "new image for web", Time: f.now.Add(-age)}
+		group.Revisions = append(group.Revisions, r)
+		state.Earlier[state.Target.Number] = state.Phase
+		state.Target, state.Phase = r, phase
+		if phase == rollout.Done {
+			state.Stable = r
+		}
+		f.put(keys.Specs+"shop", records.Encode(group))
+		f.put(keys.Rollouts+"shop", records.Encode(state))
+	}
+	a := f.replica("a")
+	store(project.AutoUpdateAuthor, rollout.Done, oldestUpdate)
+	store(project.AutoUpdateAuthor, rollout.Reverted, 0)
+	store("alice", rollout.Done, 0)
+	require.Empty(t, f.pass(a), "an old update, a failed one, and a deploy")
+
+	f.status.Store(http.StatusBadGateway)
+	store(project.AutoUpdateAuthor, rollout.Done, 0)
+	store(project.AutoUpdateAuthor, rollout.Done, 0)
+	store("alice", rollout.Done, 0)
+	require.Empty(t, f.pass(a))
+	f.status.Store(http.StatusOK)
+	const want = "UPDATED shop to revision 4 by auto-update; new image for web\nUPDATED shop to revision 5 by auto-update; new image for web"
+	require.Equal(t, []string{want}, f.pass(a))
+	require.Empty(t, f.pass(f.replica("a")), "after a restart")
+}
+
+func TestTheMessageOfAnUpdateHasItsImages(t *testing.T) {
+	u := update{"shop", catalog.PastRevision{Revision: rollout.Revision{Number: 7}}}
+	u.Changes = []plan.ServiceChange{{Service: "web", FormerImage: "acme/shop:1@aa", Image: "acme/shop:1@bb"}}
+	require.Equal(t, "UPDATED shop to revision 7 by auto-update; web: shop:1@aa -> bb", u.String())
+}
