@@ -53,7 +53,9 @@ func (p Plan) suggestingTransaction(f Facts, i Intent) Plan {
 }
 
 // willCloseForClient reports whether a change of a client is a transaction. Its backup may then stop services.
-func willCloseForClient(f Facts, i Intent) bool { return f.closesForClient(i) && couldBeTransaction(f, i) }
+func willCloseForClient(f Facts, i Intent) bool {
+	return f.closesForClient(i) && couldBeTransaction(f, i)
+}
 
 // couldBeTransaction reports whether nothing is in the way of one, if the backup before it may stop the site.
 func couldBeTransaction(f Facts, i Intent) bool {

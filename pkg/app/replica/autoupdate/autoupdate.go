@@ -239,7 +239,9 @@ func (c tags) checkTag(ctx context.Context, group string, services, due []projec
 	if u.isOnData {
 		followers := followersOf(services, first.Tag())
 		c.noteLookup(group, followers, checks, found, now)
-		u.mayBegin = slices.ContainsFunc(due, func(s project.Service) bool { return setsWindow(s, followers) && mayBegin(s, checks[s.Name], found, now) })
+		u.mayBegin = slices.ContainsFunc(due, func(s project.Service) bool {
+			return setsWindow(s, followers) && mayBegin(s, checks[s.Name], found, now)
+		})
 		due = followers
 	}
 	for _, s := range due {
