@@ -81,7 +81,7 @@ func continued(rows []string) (whole string, count int, warning string) {
 		if afterEmptyRow && !isIndented {
 			return text.String(), i, stray
 		}
-		if before := text.String(); isIndented && before != "" && !strings.ContainsAny(before[len(before)-1:], " \t=,") {
+		if isIndented && endsInWord(text.String()) {
 			warning = joined
 		}
 		row, continues := strings.CutSuffix(row, `\`)
@@ -92,6 +92,14 @@ func continued(rows []string) (whole string, count int, warning string) {
 		afterEmptyRow = false
 	}
 	return text.String(), len(rows), stray
+}
+
+// endsInWord is false after a separator, and after a quote that follows one.
+func endsInWord(text string) bool {
+	if strings.HasSuffix(text, `"`) || strings.HasSuffix(text, "'") {
+		text = text[:len(text)-1]
+	}
+	return text != "" && !strings.ContainsAny(text[len(text)-1:], " \t=,")
 }
 
 // all returns the lines of a key. An empty one takes back those before, as with systemd.

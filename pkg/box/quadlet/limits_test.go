@@ -56,6 +56,6 @@ func TestWhatIsIgnoredIsNamed(t *testing.T) {
 		require.NotEmpty(t, service, lines)
 		require.NotContains(t, service, "--cpu-quota", lines)
 	}
-	_, complaints := convertOne(t, "x.container", "[Container]\nImage=web\nEnvironment=TERM A=\"b c\" 'D=e f' G=")
+	_, complaints := convertOne(t, "x.container", "[Container]\nImage=web\nExec=sh -c '\\\n  a'\nEnvironment=TERM A=\"b c\" 'D=e f' G=")
 	require.Empty(t, complaints)
 }

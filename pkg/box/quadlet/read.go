@@ -6,6 +6,7 @@ import (
 	"maps"
 	"path/filepath"
 	"slices"
+	"strings"
 
 	"github.com/corebox-os/corebox/pkg/base/cli"
 )
@@ -60,7 +61,9 @@ func (s *search) walk(dir, usersDir string, rootless bool) {
 		switch {
 		case entry.IsDir():
 			below = append(below, name)
+		case !slices.Contains(kinds, strings.ToLower(filepath.Ext(name))):
 		case !slices.Contains(kinds, filepath.Ext(name)):
+			s.warnings = append(s.warnings, name+" is ignored: its extension must be in lower case")
 		case rootless:
 			s.warnings = append(s.warnings, name+" is ignored: rootless containers are not supported")
 		case !slices.ContainsFunc(s.paths, func(other string) bool { return filepath.Base(other) == entry.Name() }):
