@@ -69,8 +69,6 @@ type Findings struct {
 	Drift []Drift
 	// Additions remove what was added by hand. Planning the group's config again repairs the rest.
 	Additions []change.Change
-	// Restarts are for the units that lose an addition, where the change itself does not name the unit.
-	Restarts []change.Reader
 }
 
 func (f *Findings) add(s Survey, kind DriftKind, name, state string) {
@@ -266,11 +264,6 @@ func (s Survey) compareUnits(f *Findings) {
 		}
 		f.add(s, UnitDrift, unit, "has the added drop-in "+path.Base(name))
 		f.Additions = append(f.Additions, change.Change{Path: name, Old: e})
-		if path.Ext(unit) == ".container" {
-			f.Restarts = append(f.Restarts, change.Reader{Unit: servicePattern(services[unit]), Verb: change.Restart})
-		} else if defined[unit] && !strings.HasPrefix(name, unitDir) {
-			f.Restarts = append(f.Restarts, change.Reader{Unit: unit, Verb: change.Restart})
-		}
 	}
 	for _, file := range slices.Sorted(maps.Keys(services)) {
 		for _, name := range []string{unitDir + services[file], runtimeUnitDir + services[file], runtimeQuadletDir + file} {
@@ -302,28 +295,6 @@ func (s Survey) compareOverride(f *Findings, name, unit string) {
 	} else {
 		f.add(s, UnitDrift, unit, "is overridden by "+name)
 	}
-	verb := change.Restart
-	if slices.Contains(s.Started(), unit) { // systemd does not call a masked unit stopped
-		verb = change.Start
-	}
-	f.Restarts = append(f.Restarts, change.Reader{Unit: servicePattern(unit), Verb: verb})
-}
-
-// Started returns the units that the group's config starts on a new node.
-func (s Survey) Started() []string {
-	var changes []change.Change
-	for name := range s.Layer.Record.Original {
-		if isInstallLink(name) || path.Dir(name)+"/" == quadletDir {
-			if e, _ := s.System.Lookup(name); e.Kind != change.Absent && e.Fingerprint() == s.Layer.Record.Written[name] {
-				changes = append(changes, change.Change{Path: name, New: e})
-			}
-		}
-	}
-	units := slices.DeleteFunc(newActivation(changes).start, func(unit string) bool {
-		on, isDecided := s.Layer.Record.Enabled[unit]
-		return path.Ext(unit) == ".target" || isDecided && !on
-	})
-	return slices.Compact(slices.Sorted(slices.Values(units)))
 }
 
 func (s Survey) compareAccounts(f *Findings) {

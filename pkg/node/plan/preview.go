@@ -1,10 +1,11 @@
 package plan
 
 import (
-	"path"
 	"slices"
+	"strings"
 
 	"github.com/corebox-os/corebox/pkg/node/change"
+	"github.com/corebox-os/corebox/pkg/node/internal/unitset"
 )
 
 // A Preview is what a group's next config would do to one node, besides writing its files.
@@ -14,6 +15,8 @@ type Preview struct {
 	GivenBack []string `json:"givenBack,omitempty"`
 	Reads     []Read   `json:"reads,omitempty"`
 	Unread    []string `json:"unread,omitempty"` // changed files
+	// Deferred says what takes effect only at the next boot, in sentences.
+	Deferred []string `json:"deferred,omitempty"`
 	// Repaired is the drift that the config would undo.
 	Repaired []Drift `json:"repaired,omitempty"`
 	// Removed are the logins that the group stops giving, and RemovedUsers the users that it stops listing.
@@ -33,16 +36,10 @@ type Read struct {
 }
 
 // AddReads takes the changes of WithReaders. In a group's first config on a node, a new file is no change.
-func (p *Preview) AddReads(changes []change.Change, isFirst bool) {
-	var created []string
-	for _, c := range changes {
-		if c.Old.Kind == change.Absent && path.Ext(c.Path) != ".conf" {
-			created = append(created, servicePattern(serviceOf(c.Path, c.New)))
-		}
-	}
+func (p *Preview) AddReads(changes []change.Change, before *unitset.Set, isFirst bool) {
 	for _, c := range changes {
 		for _, r := range c.Readers {
-			if !slices.Contains(created, r.Unit) {
+			if before.Unit(strings.Replace(r.Unit, "@*.", "@.", 1)) != nil {
 				p.Reads = append(p.Reads, Read{r.Unit, r.Verb, c.Path})
 			}
 		}

@@ -2,37 +2,42 @@ package plan
 
 import (
 	"bytes"
-	"maps"
 	"path"
 	"slices"
 	"strings"
 
+	"github.com/corebox-os/corebox/pkg/box/quadlet"
 	"github.com/corebox-os/corebox/pkg/node/change"
 	"github.com/corebox-os/corebox/pkg/node/internal/systemdconf"
+	"github.com/corebox-os/corebox/pkg/node/internal/unitset"
 )
 
 // This file finds the services that read a changed file (docs/adr/0206-readers-and-drift.md). A service reads the paths
 // that its unit names, all below them, and what the configs' scripts and settings among those name in turn.
 
-// WithReaders returns changes with their Readers. system and layers are those AFTER the changes.
-func WithReaders(changes []change.Change, system System, layers []Layer) []change.Change {
+// WithReaders returns changes with their Readers. system and units are those AFTER the changes.
+func WithReaders(changes []change.Change, system System, layers []Layer, units *unitset.Set) []change.Change {
 	if !slices.ContainsFunc(changes, mayBeRead) {
 		return changes
 	}
-	f := readerFinder{system: system, written: map[string]bool{}}
+	f := readerFinder{system: system, written: map[string]bool{}, units: units, startedAtBoot: units.Wanted()}
 	for _, l := range layers {
 		for name := range l.Record.Written {
 			f.written[name] = true
 		}
-		f.startedAtBoot = append(f.startedAtBoot, Survey{System: system, Layer: l}.Started()...)
+	}
+	for _, c := range changes {
+		f.written[c.Path] = true
 	}
 	changes = slices.Clone(changes)
-	services := f.services()
-	for _, unit := range slices.Sorted(maps.Keys(services)) {
-		reads := f.readsOf(unit, services[unit])
+	for _, u := range units.Configured() {
+		if path.Ext(u.Name) != ".service" {
+			continue
+		}
+		reads := f.readsOf(u)
 		for i, c := range changes {
 			verb := reads.verbFor(c.Path)
-			if r := (change.Reader{Unit: unit, Verb: verb}); verb != "" && mayBeRead(c) && !slices.Contains(c.Readers, r) {
+			if r := (change.Reader{Unit: unitset.Pattern(u.Name), Verb: verb}); verb != "" && mayBeRead(c) && !slices.Contains(c.Readers, r) {
 				changes[i].Readers = append(slices.Clip(c.Readers), r)
 			}
 		}
@@ -42,7 +47,18 @@ func WithReaders(changes []change.Change, system System, layers []Layer) []chang
 
 func mayBeRead(c change.Change) bool {
 	isDirectory := c.Old.Kind == change.Directory || c.New.Kind == change.Directory
-	return !isDirectory && !within(c.Path, "/var/lib/corebox/config") && serviceOf(c.Path, c.New) == "" && !isInstallLink(c.Path)
+	return !isDirectory && !within(c.Path, "/var/lib/corebox/config") && !definesUnits(c.Path)
+}
+
+// definesUnits reports whether a path is that of a unit, a Quadlet file, a drop-in or an install link.
+func definesUnits(name string) bool {
+	isIn := func(dirs []string) bool {
+		return slices.ContainsFunc(dirs, func(dir string) bool { return strings.HasPrefix(name, dir) })
+	}
+	if path.Ext(name) == ".conf" && path.Ext(path.Dir(name)) == ".d" {
+		return isIn(UnitDirs()) || isIn(QuadletDirs())
+	}
+	return isIn(UnitDirs()) && unitset.IsName(name) || isIn(QuadletDirs()) && slices.Contains(quadlet.Extensions, path.Ext(name))
 }
 
 // isUnread reports whether neither the system nor a service is known to read a file. It takes a change of WithReaders.
@@ -52,50 +68,14 @@ func isUnread(c change.Change) bool {
 	if !mayBeRead(c) || len(c.Readers) > 0 || isAccountFile(c.Path) || within(c.Path, strings.Fields(readOnDemand)...) || strings.Contains(c.Path, "/.ssh/") {
 		return false
 	}
-	return len(Activation([]change.Change{c}, false)) == 0 || strings.HasPrefix(c.Path, quadletDir) && quadletService(path.Base(c.Path), c.New) == ""
+	return Activate([]change.Change{c}).isEmpty() || strings.HasPrefix(c.Path, quadletDir)
 }
-
-// serviceOf returns the service that a unit file, a drop-in or a Quadlet file belongs to, or "".
-func serviceOf(name string, e change.Entry) string {
-	dir, file := path.Split(name)
-	parent := path.Base(dir)
-	isDropIn := path.Ext(file) == ".conf"
-	switch {
-	case dir == unitDir && path.Ext(file) == ".service":
-		return file
-	case dir == quadletDir && path.Ext(file) == ".container":
-		return quadletService(file, e)
-	case isDropIn && dir == unitDir+parent+"/" && strings.HasSuffix(parent, ".service.d"):
-		return strings.TrimSuffix(parent, ".d")
-	case isDropIn && dir == quadletDir+parent+"/" && strings.HasSuffix(parent, ".container.d"):
-		return strings.TrimSuffix(parent, ".container.d") + ".service"
-	}
-	return ""
-}
-
-// servicePattern returns the pattern for the instances of a template, and any other name as it is.
-func servicePattern(unit string) string { return strings.Replace(unit, "@.", "@*.", 1) }
 
 type readerFinder struct {
 	system        System
-	written       map[string]bool // by any layer
-	startedAtBoot []string
-}
-
-// services returns the settings that the layers give to each service.
-func (f readerFinder) services() map[string]systemdconf.Settings {
-	services := map[string]systemdconf.Settings{}
-	for _, name := range slices.Sorted(maps.Keys(f.written)) { // a unit comes before its drop-ins
-		if serviceOf(name, change.Entry{}) == "" {
-			continue
-		}
-		e, _ := f.system.Lookup(name) // what cannot be read names nothing
-		if unit := serviceOf(name, e); e.Kind == change.File && unitName().MatchString(unit) {
-			unit = servicePattern(unit)
-			services[unit] = append(services[unit], systemdconf.Parse(e.Data)...)
-		}
-	}
-	return services
+	written       map[string]bool // by any layer, or by the changes
+	units         *unitset.Set
+	startedAtBoot map[string]bool
 }
 
 // reads are the patterns of the paths that one service reads.
@@ -121,12 +101,15 @@ func (r reads) verbFor(name string) change.Verb {
 }
 
 // restartVerb says how a service gets a file that it reads only when it starts.
-func restartVerb(settings systemdconf.Settings, startsAtBoot bool) change.Verb {
+func (f readerFinder) restartVerb(u *unitset.Unit) change.Verb {
+	settings, startsAtBoot := u.OwnSettings, f.startedAtBoot[u.Name]
 	isSet := func(section, key string) bool {
 		return slices.Contains([]string{"1", "yes", "y", "true", "t", "on"}, strings.ToLower(settings.Last(section, key)))
 	}
 	switch {
 	case isSet("Unit", "RefuseManualStop"), isSet("Unit", "RefuseManualStart"): // systemd would refuse a restart
+		return change.Wait
+	case f.units.IsTimed(u.Name) && !startsAtBoot && !isSet("Service", "RemainAfterExit"):
 		return change.Wait
 	case settings.Last("Service", "Type") != "oneshot":
 		return change.Restart
@@ -138,17 +121,14 @@ func restartVerb(settings systemdconf.Settings, startsAtBoot bool) change.Verb {
 	return change.Wait // a job of a timer or of the shutdown, which must neither run now nor be interrupted
 }
 
-func (f readerFinder) readsOf(unit string, settings systemdconf.Settings) reads {
-	r := reads{restart: restartVerb(settings, slices.Contains(f.startedAtBoot, unit))}
+func (f readerFinder) readsOf(u *unitset.Unit) reads {
+	r := reads{restart: f.restartVerb(u)}
+	unit := unitset.Pattern(u.Name)
 	stem := strings.TrimSuffix(unit, ".service")
-	prefix, _, _ := strings.Cut(stem, "@")
-	specifiers := strings.NewReplacer("%i", "*", "%I", "*", "%H", "*", "%l", "*", "%n", unit, "%N", stem, "%p", prefix, "%E", "/etc", "%S", "/var/lib", "%t", "/run")
-	for _, s := range settings {
+	prefix, instance, _ := strings.Cut(stem, "@")
+	specifiers := strings.NewReplacer("%i", instance, "%I", "*", "%H", "*", "%l", "*", "%n", unit, "%N", stem, "%p", prefix, "%E", "/etc", "%S", "/var/lib", "%t", "/run")
+	for _, s := range u.OwnSettings {
 		value := specifiers.Replace(s.Value)
-		isRelative := s.Section == "Container" && (s.Key == "EnvironmentFile" && !path.IsAbs(value) || s.Key == "Volume" && strings.HasPrefix(value, "."))
-		if isRelative {
-			value = quadletDir + value
-		}
 		switch s.Key {
 		case "X-ReloadOn":
 			r.onReload = append(r.onReload, f.pathsIn(value)...)
@@ -162,7 +142,7 @@ func (f readerFinder) readsOf(unit string, settings systemdconf.Settings) reads 
 			r.atStart = append(r.atStart, f.pathsIn(program)...)
 			r.others = append(r.others, f.pathsIn(value)...)
 		case "ExecStartPre", "ExecStartPost", "ExecCondition", "Environment", "WorkingDirectory", "BindPaths", "BindReadOnlyPaths",
-			"StandardInput", "OpenFile", "Volume", "Mount", "PodmanArgs":
+			"StandardInput", "OpenFile":
 			r.others = append(r.others, f.pathsIn(value)...)
 		case "ConfigurationDirectory":
 			for dir := range strings.FieldsSeq(value) {
@@ -230,26 +210,4 @@ func isShared(dir string) bool {
 		/var/usrlocal /var/usrlocal/bin /var/usrlocal/sbin /run /tmp /mnt /media`
 	dir = strings.TrimSuffix(dir, "/*")
 	return dir == "" || slices.Contains(strings.Fields(shared), dir) || path.Dir(dir) == "/var/home"
-}
-
-// addReaders follows the changes of the units themselves, so that no service starts twice.
-func (a *activation) addReaders(changes []change.Change) {
-	verbs := map[change.Verb][]string{}
-	for _, c := range changes {
-		for _, r := range c.Readers {
-			if r.Verb != change.Wait && slices.Contains(a.start, r.Unit) { // it may run already
-				r.Verb = change.Restart
-			}
-			if r.Verb == change.Start { // a repair removes a mask or a copy, and the unit is still there
-				a.stop = slices.DeleteFunc(a.stop, func(unit string) bool { return unit == r.Unit })
-			}
-			if !slices.Contains(a.stop, r.Unit) {
-				verbs[r.Verb] = append(verbs[r.Verb], r.Unit)
-			}
-		}
-	}
-	starts := func(unit string) bool { return slices.Contains(verbs[change.Start], unit) }
-	a.rerun = append(a.rerun, verbs[change.Start]...)
-	a.restart = slices.DeleteFunc(append(a.restart, verbs[change.Restart]...), starts)
-	a.reloaded = slices.DeleteFunc(verbs[change.Reload], func(unit string) bool { return starts(unit) || slices.Contains(a.restart, unit) })
 }

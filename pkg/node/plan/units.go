@@ -12,6 +12,7 @@ import (
 	"github.com/coreos/go-systemd/v22/unit"
 	"github.com/coreos/ignition/v2/config/v3_5/types"
 
+	"github.com/corebox-os/corebox/pkg/box/quadlet"
 	"github.com/corebox-os/corebox/pkg/node/change"
 )
 
@@ -245,4 +246,23 @@ func unitOptions(e change.Entry) []*unit.UnitOption {
 		o.Value = strings.ReplaceAll(o.Value, "\\\n", " ")
 	}
 	return options
+}
+
+// quadletService returns the name of the service that a Quadlet file becomes, or "" for
+// another file.
+func quadletService(file string, e change.Entry) string {
+	extension := path.Ext(file)
+	if !slices.Contains(quadlet.Extensions, extension) {
+		return ""
+	}
+	name, kind := strings.TrimSuffix(file, extension), extension[1:]
+	if kind != "container" {
+		name += "-" + kind
+	}
+	for _, o := range unitOptions(e) {
+		if strings.EqualFold(o.Section, kind) && o.Name == "ServiceName" && o.Value != "" {
+			name = o.Value
+		}
+	}
+	return name + ".service"
 }

@@ -43,6 +43,9 @@ func (n *Node) Diff(ctx context.Context, d Document) ([]change.Change, error) {
 	if lockout := n.checkAccess(changes); lockout != nil {
 		n.logf("warning: %v", lockout)
 	}
+	if err == nil {
+		_, err = n.planSwitch(changes)
+	}
 	return visible(changes), err
 }
 
@@ -66,12 +69,16 @@ func (n *Node) Apply(ctx context.Context, d Document, trial time.Duration) (made
 		if err := n.prefetch(ctx, changes); err != nil {
 			return err
 		}
+		sw, err := n.planSwitch(changes)
+		if err != nil {
+			return err
+		}
 		if trial > 0 { // first, so that it also fires if this process dies
 			if err := n.startTimer(trial); err != nil {
 				return err
 			}
 		}
-		if err := n.begin(changes); err != nil {
+		if err := sw.begin(func() error { return n.begin(changes) }); err != nil {
 			return errors.Join(err, n.stopTimer())
 		}
 		made = visible(changes)
@@ -79,7 +86,7 @@ func (n *Node) Apply(ctx context.Context, d Document, trial time.Duration) (made
 			err = n.finish()
 		}
 		// The files are in place even if the commit failed, so systemd has to be told.
-		err = errors.Join(err, n.activate(made, false))
+		err = errors.Join(err, sw.finish())
 		return errors.Join(err, n.noteConnections(made))
 	})
 	return made, err
@@ -139,19 +146,20 @@ func (n *Node) Confirm() error {
 func (n *Node) Revert() (made []change.Change, err error) {
 	err = n.locked(func() error {
 		if !n.undoLog().Open() {
-			return errNoTrial
+			return errors.Join(errNoTrial, n.resumeSwitch())
 		}
 		if n.undoLog().Touches(groupsFile) {
 			made, err = n.revertGroups("reverted on the node, by its timer or by 'nodectl config revert'")
 			return err
 		}
+		sw := n.beginRevert(nil)
 		n.keepEdits()
 		made, err = n.undoLog().Rollback()
 		if err == nil { // otherwise the timer stays, and tries again
 			err = n.stopTimer()
 		}
 		// Whatever was undone takes effect, also after an error.
-		return errors.Join(err, n.activate(made, false))
+		return errors.Join(err, sw.finish())
 	})
 	return visible(made), err
 }

@@ -77,6 +77,7 @@ func TestTrial(t *testing.T) {
 	n := newNode(t)
 	n.must(n.boot(sample(t, "ok-v3-bom.ign")))
 	n.must(n.Complete())
+	n.write(units+"multi-user.target.wants/sshd.service", "as in the image")
 	check := n.unchanged()
 	began := proc.Monotonic()
 	n.must(n.apply(config, time.Minute))

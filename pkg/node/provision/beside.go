@@ -80,6 +80,7 @@ type transaction interface {
 	Touches(path string) bool
 	Whole() bool
 	Apply([]change.Change) error
+	Reversal() ([]change.Change, error)
 	Undo() ([]change.Change, error)
 	Commit() error
 }
@@ -197,6 +198,17 @@ func (l projectLog) write(changes []change.Change) error {
 	return l.tree().Write(slices.DeleteFunc(slices.Clone(changes), func(c change.Change) bool {
 		return c.Old.Kind == change.Directory && c.New.Kind == change.Absent
 	}))
+}
+
+// Reversal returns what Undo would write of the project's own files.
+func (l projectLog) Reversal() (changes []change.Change, err error) {
+	own, _, err := l.read()
+	for _, e := range slices.Backward(own) {
+		if e.Path != groupsFile {
+			changes = append(changes, change.Change{Path: e.Path, New: e.Old})
+		}
+	}
+	return changes, err
 }
 
 func (l projectLog) Undo() (undone []change.Change, err error) {

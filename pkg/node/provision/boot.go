@@ -78,7 +78,7 @@ func (n *Node) Boot(ctx context.Context) error {
 	if b.rebooting {
 		return err
 	}
-	if err := n.activate(b.changes, true); err != nil {
+	if err := n.activateInBoot(b.changes); err != nil {
 		n.logf("warning: %v", err)
 	}
 	switch {

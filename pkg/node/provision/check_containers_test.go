@@ -13,7 +13,7 @@ import (
 	"github.com/corebox-os/corebox/pkg/node/plan"
 )
 
-const quadlets = quadletFiles + "/"
+const quadlets = "/etc/containers/systemd/"
 
 // filesOf takes pairs of a path and its lines, which are separated by "|".
 func filesOf(pairs ...string) string {

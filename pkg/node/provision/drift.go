@@ -26,18 +26,6 @@ func (n *Node) layers() ([]plan.Layer, error) {
 	return append(groups.layers(), plan.Layer{Record: own.Record}), err
 }
 
-// withReaders takes changes that have been made.
-func (n *Node) withReaders(changes []change.Change) []change.Change {
-	if n.project != "" { // a Compose project has no files for units
-		return changes
-	}
-	layers, err := n.layers()
-	if err != nil {
-		n.logf("warning: cannot tell which services read the changed files: %v", err)
-	}
-	return plan.WithReaders(changes, system{n.tree()}, layers)
-}
-
 // survey returns the comparison of some files with the layer of a group.
 func (n *Node) survey(files plan.System, layers []plan.Layer, group string) plan.Survey {
 	s := plan.Survey{System: files}
@@ -78,10 +66,11 @@ func (n *Node) GroupDrift(groups []string) (drift []plan.Drift, err error) {
 	if err != nil {
 		return nil, err
 	}
+	units := n.unitsAfter(nil)
 	for _, group := range groups {
 		s := n.survey(system{n.tree()}, layers, group)
 		drift = append(drift, s.Compare().Drift...)
-		stopped, err := n.stoppedUnits(s.Started())
+		stopped, err := n.stoppedUnits(s.Layer.Started(units))
 		if err != nil {
 			return nil, err
 		}
@@ -120,14 +109,13 @@ func (n *Node) hasEndedByItself(service string) bool {
 	return slices.Contains(properties, exited) && !slices.Contains(properties, "Restart=always")
 }
 
-// prepareRepair removes what a plan of the group's config would not find, and returns the units to start or restart.
+// prepareRepair removes what a plan of the group's config would not find, and returns the units to start.
 func (n *Node) prepareRepair(s *stack, d GroupDocument, isRepair bool) (starts []change.Reader, err error) {
 	if isRepair {
 		survey := n.survey(&s.Overlay, s.layers(), d.Group)
 		found := survey.Compare()
 		s.Add(found.Additions)
-		starts = found.Restarts
-		stopped, err := n.stoppedUnits(survey.Started())
+		stopped, err := n.stoppedUnits(survey.Layer.Started(n.unitsAfter(nil)))
 		if err != nil {
 			return nil, err
 		}

@@ -127,16 +127,18 @@ func TestAddedDropInOfAQuadletIsDrift(t *testing.T) {
 		n.must(n.setGroups("web", config))
 		n.write(dir+"other.container.d/hand.conf", "not the group's")
 		assert.Empty(t, n.driftOf("web"))
-		n.write(unit+".d/hand.conf", "by hand")
+		n.write(unit+".d/hand.conf", "[Service]\nNice=1")
 		assert.Equal(t, []string{"unit: " + filepath.Base(unit) + " has the added drop-in hand.conf"}, n.driftOf("web"))
 
 		n.commands.Reset()
+		n.runs("web.service", "b.service")
 		n.must(n.setGroups("web", config))
 		assert.NoFileExists(t, n.path(unit+".d/hand.conf"))
 		assert.FileExists(t, n.path(dir+"other.container.d/hand.conf"))
 		assert.Contains(t, n.commands.String(), "daemon-reload", unit)
 		if restarted != "" {
-			assert.Regexp(t, "restart .*"+restarted, n.commands.String(), unit)
+			assert.Contains(t, n.commands.String(), "stop -- "+restarted, unit)
+			assert.Regexp(t, "start .*"+restarted, n.commands.String(), unit)
 		}
 	}
 }
@@ -157,9 +159,9 @@ func TestStoppedUnitIsDrift(t *testing.T) {
 		n.unitStates(state)
 		assert.Equal(t, want, n.driftOf("web"), state)
 		n.commands.Reset()
-		n.unitStates(state, state, "ActiveState=active")
+		n.unitStates(state, state, state, "ActiveState=active")
 		n.must(n.setGroups("web", config))
-		assert.Equal(t, want != nil, strings.Contains(n.commands.String(), "--no-block restart -- a.service"), state)
+		assert.Equal(t, want != nil, strings.Contains(n.commands.String(), "--no-block start -- a.service"), state)
 	}
 }
 
@@ -199,7 +201,7 @@ func TestWhatTakesThePlaceOfAQuadletIsDrift(t *testing.T) {
 			n.commands.Reset()
 			n.must(n.setGroups("web", config))
 			assert.Empty(t, n.driftOf("web"))
-			assert.Contains(t, n.commands.String(), "daemon-reload\nsystemctl --no-block restart -- web.service", name)
+			assert.Contains(t, n.commands.String(), "--no-block start -- web.service", name)
 			assert.NotContains(t, n.commands.String(), "stop -- web.service", name)
 		}
 		n.write(name, "by hand")

@@ -87,11 +87,7 @@ func (n *Node) stackGroups(documents []GroupDocument, configs []*config.Config) 
 			n.logf("%s", &report)
 			text, err := json.Marshal(s.groups)
 			record.New = change.NewFile(0o600, string(text))
-			changes := s.Net()
-			if n.project == "" {
-				changes = plan.WithReaders(changes, &s.Overlay, s.layers())
-			}
-			return s, append(changes, record), err
+			return s, append(s.Net(), record), err
 		}
 	}
 	return nil, nil, refusal(&report)

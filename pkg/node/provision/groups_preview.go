@@ -32,11 +32,16 @@ func (n *Node) PreviewGroup(ctx context.Context, d GroupDocument) (p plan.Previe
 	if err == nil {
 		err = n.checkAccess(changes)
 	}
+	var sw *unitSwitch
+	if err == nil {
+		sw, err = n.planGroupSwitch(changes)
+	}
 	if err != nil {
 		return plan.Preview{Refusal: err.Error()}, nil
 	}
 	p.TakenOver, p.GivenBack = s.takenOver, s.givenBack
-	p.AddReads(changes, before.Layer.Record.Written == nil)
+	p.Deferred = sw.steps.Deferred
+	p.AddReads(sw.changes, sw.Before, before.Layer.Record.Written == nil)
 	after := n.survey(&s.Overlay, s.layers(), d.Group)
 	after.Layer.Group = d.Group
 	staying := after.Compare().Drift

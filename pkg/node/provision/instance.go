@@ -273,10 +273,11 @@ func (b *boot) replaceNetwork(files []network.File) error {
 		return err
 	}
 	changes = slices.DeleteFunc(changes, func(c change.Change) bool { return c.New.Kind == change.Absent && strings.Contains(c.Path, ".d/") })
-	if err := b.commit(changes); err != nil {
+	sw := b.forceSwitch(changes, nil)
+	if err := sw.begin(func() error { return b.commit(changes) }); err != nil {
 		return err
 	}
-	if err := b.activate(changes, false); err != nil {
+	if err := sw.finish(); err != nil {
 		b.logf("warning: %v", err)
 	}
 	return nil

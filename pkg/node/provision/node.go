@@ -5,7 +5,6 @@ package provision
 import (
 	"context"
 	"encoding/json"
-	"errors"
 	"fmt"
 	"io"
 	"net/netip"
@@ -51,6 +50,7 @@ type Node struct {
 	running         func(root string) (lockout.Node, error) // nil for a node in a directory
 	grow            func() error                            // extends STATE's filesystem; nil for a node in a directory
 	staticAddresses []netip.Addr                            // of a network that is only now coming up
+	ownUnit         string                                  // the service in which this process runs, if any
 	project         string                                  // see Project
 }
 
@@ -199,22 +199,4 @@ func (n *Node) checkUnchangedDisks(c *config.Config, state applied, hint string,
 	}
 	n.checkEncryption(c, report)
 	n.checkMirror(c, report)
-}
-
-// activate goes on after an error: each command that succeeds brings the node closer to its files.
-func (n *Node) activate(changes []change.Change, booting bool) (err error) {
-	if !booting {
-		changes = n.withReaders(changes)
-	}
-	for _, command := range plan.Activation(changes, booting) {
-		err = errors.Join(err, n.Run(command...))
-	}
-	err = errors.Join(err, n.openDeployedPorts(changes))
-	if !booting {
-		err = errors.Join(err, n.restartFailed(changes))
-	}
-	if err != nil {
-		return fmt.Errorf("the files are written, but not all of them are in effect: %w", err)
-	}
-	return nil
 }

@@ -55,7 +55,7 @@ func (b *boot) platformNetwork(ctx context.Context, data source.Data) error {
 		return err
 	}
 	b.changes = earlier // these are activated now
-	if err := b.activate(changes, true); err != nil {
+	if err := b.activateInBoot(changes); err != nil {
 		b.logf("warning: %v", err)
 	}
 	return nil

@@ -7,8 +7,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"io/fs"
-	"maps"
 	"os"
 	"os/exec"
 	"path"
@@ -17,16 +15,14 @@ import (
 	"strings"
 	"time"
 
-	"github.com/corebox-os/corebox/pkg/box/quadlet"
 	"github.com/corebox-os/corebox/pkg/node/change"
 	"github.com/corebox-os/corebox/pkg/node/internal/prestart"
+	"github.com/corebox-os/corebox/pkg/node/internal/unitset"
 	"github.com/corebox-os/corebox/pkg/node/plan"
 )
 
 const (
-	unitFiles    = "/etc/systemd/system"
-	quadletFiles = "/etc/containers/systemd"
-	secretFiles  = "/run/corebox/secrets"
+	secretFiles = "/run/corebox/secrets"
 	// secretPatience is for a secret that was set, or earned by a label, together with the config.
 	secretPatience = 20 * time.Second
 )
@@ -34,16 +30,17 @@ const (
 // prefetch gets the images and the secrets of the services that changes will start, while the
 // old ones still run. It does nothing if the changes only add services.
 func (n *Node) prefetch(ctx context.Context, changes []change.Change) error {
-	started, stopped := plan.Units(changes)
-	if len(started) == 0 {
+	if n.project != "" {
 		return nil
 	}
-	before, after := n.services(nil), n.services(changes)
-	existed := func(name string) bool { return before[strings.Replace(name, "@*.", "@.", 1)] != "" }
-	if len(stopped) == 0 && !slices.ContainsFunc(started, existed) {
+	t, _ := n.transition(changes)
+	steps := unitset.Switch(t) // without states, which a pull would outdate
+	existed := func(name string) bool { return t.Before.Unit(name) != nil }
+	if len(steps.Gone) == 0 && !slices.ContainsFunc(steps.Watched, existed) {
 		return nil
 	}
-	for _, name := range started {
+	after := n.services(changes)
+	for _, name := range steps.Watched {
 		if err := n.fetchNeeds(ctx, after.Needs(name), changes); err != nil {
 			return fmt.Errorf("%s could not start, so nothing was stopped: %w", name, err)
 		}
@@ -136,57 +133,13 @@ func (n *Node) box(ctx context.Context, args ...string) error {
 	return err
 }
 
-// services returns those below /etc, as they are after some changes.
+// services returns the user's, as they are after some changes.
 func (n *Node) services(changes []change.Change) prestart.Units {
-	files := n.readFiles(unitFiles, quadletFiles)
-	for _, c := range changes {
-		delete(files, c.Path)
-		if c.New.Kind == change.File {
-			files[c.Path] = string(c.New.Data)
+	services := prestart.Units{}
+	for _, u := range n.unitsAfter(changes).Configured() {
+		if !u.IsOS && path.Ext(u.Name) == ".service" {
+			services[u.Name] = u.Text
 		}
 	}
-	names := slices.Sorted(maps.Keys(files))
-	dropIns := func(dirs ...string) (text string) {
-		for _, name := range names {
-			if path.Ext(name) == ".conf" && slices.Contains(dirs, path.Base(path.Dir(name))) {
-				text += "\n" + files[name]
-			}
-		}
-		return text + "\n"
-	}
-	var quadlets []*quadlet.File
-	for _, name := range names {
-		if strings.HasPrefix(name, quadletFiles+"/") && slices.Contains(quadlet.Extensions, path.Ext(name)) {
-			if file, err := quadlet.Parse(name, files[name]+dropIns(quadlet.DropInDirs(name)...)); err == nil {
-				quadlets = append(quadlets, file)
-			}
-		}
-	}
-	units := prestart.Units{}
-	generated, _ := quadlet.Convert(quadlets) // the plan refuses a file of the config that is invalid
-	for _, s := range generated {
-		units[s.Name] = s.Text + dropIns(s.Name+".d")
-	}
-	for _, name := range names {
-		if path.Dir(name) == unitFiles && path.Ext(name) == ".service" {
-			units[path.Base(name)] = files[name] + dropIns(path.Base(name)+".d")
-		}
-	}
-	return units
-}
-
-// readFiles returns the regular files below some directories that it can read, by path.
-func (n *Node) readFiles(dirs ...string) map[string]string {
-	files := map[string]string{}
-	root := os.DirFS(n.Root)
-	for _, dir := range dirs {
-		_ = fs.WalkDir(root, dir[1:], func(name string, entry fs.DirEntry, err error) error { // which returns no error
-			if err == nil && entry.Type().IsRegular() {
-				text, _ := fs.ReadFile(root, name)
-				files["/"+name] = string(text)
-			}
-			return nil
-		})
-	}
-	return files
+	return services
 }

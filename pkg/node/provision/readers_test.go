@@ -36,11 +36,11 @@ func TestChangedFileReachesItsReaders(t *testing.T) {
 		{"/etc/a/b.conf", "a.service", start + "ConfigurationDirectory=a", restart},
 		{"/etc/a/b/c.conf", "a.service", "ExecStart=/usr/bin/docker run -v /etc/a:/data:ro busybox", restart},
 		{"/etc/indirect.conf", "a.service", "ExecStart=/opt/bin/run", restart},
-		{"/etc/a.conf", "a.service", "Type=oneshot\nExecStart=/usr/bin/env /etc/a.conf", "--no-block restart -- a.service"},
-		{"/etc/a/x.env", "a@.service", start + "EnvironmentFile=/etc/a/%i.env", "try-restart -- a@*.service"},
+		{"/etc/a.conf", "a.service", "Type=oneshot\nExecStart=/usr/bin/env /etc/a.conf", "--no-block start -- a.service"},
+		{"/etc/a/x.env", "a@.service", start + "EnvironmentFile=/etc/a/%i.env", "try-restart -- a@x.service"},
 		{"/etc/a.conf", "a.container", "Volume=/etc/a.conf:/a.conf:ro", restart},
 		{"/etc/containers/systemd/a.env", "a.container", "EnvironmentFile=a.env", restart},
-		{"/etc/a.conf", "a.container", "Volume=/etc/a.conf:/a\n[Service]\nType=oneshot\n[Install]\nWantedBy=multi-user.target", "--no-block restart -- a.service"},
+		{"/etc/a.conf", "a.container", "Volume=/etc/a.conf:/a\n[Service]\nType=oneshot\n[Install]\nWantedBy=multi-user.target", "--no-block start -- a.service"},
 		{"/etc/comment.conf", "a.service", "ExecStart=/opt/bin/run", ""},
 		{"/etc/a.conf", "a.service", "ExecStart=/usr/bin/docker run -v /:/host -v /etc:/e -v /srv/b:/etc/a.conf busybox /etc/a.config", ""},
 	} {
@@ -52,6 +52,9 @@ func TestChangedFileReachesItsReaders(t *testing.T) {
 			assert.Empty(t, first.Unread)
 			n.must(n.setGroups("web", readerConfig(c.file, "one", c.unit, c.settings)))
 			n.commands.Reset()
+			if strings.Contains(c.unit, "@") {
+				n.runs("a@x.service")
+			}
 			next := readerConfig(c.file, "two", c.unit, c.settings)
 			p := n.preview("web", next)
 			n.must(n.setGroups("web", next))
@@ -78,7 +81,7 @@ func TestTurnJudgesTheReaderOfAFile(t *testing.T) {
 	n.commands.Reset()
 	n.fails(n.setGroups("web", config("bad")), "a.service failed")
 	n.expect("/etc/a.env", "<good>")
-	assert.Equal(t, 2, strings.Count(n.commands.String(), "try-restart -- a.service"), "the revert restarts it too")
+	assert.Regexp(t, "(?s)try-restart -- a.service.* start -- a.service", n.commands.String(), "the revert starts it again")
 }
 
 func TestFailedReloadFailsTheTurn(t *testing.T) {

@@ -177,16 +177,15 @@ func (r *refresh) store(beforeReboot bool) error {
 		}
 		all = append(all, change.Change{Path: name, Old: old, New: change.NewFile(0o600, string(text))})
 	}
-	if err := r.commit(all); err != nil {
+	inEffect := slices.DeleteFunc(slices.Clone(changes), func(c change.Change) bool { return beforeReboot && path.Dir(c.Path) != kargs.Dir })
+	sw := r.forceSwitch(inEffect, nil)
+	if err := sw.begin(func() error { return r.commit(all) }); err != nil {
 		return err
 	}
 	for _, c := range changes {
 		r.logf("%v", c)
 	}
-	if beforeReboot {
-		changes = slices.DeleteFunc(changes, func(c change.Change) bool { return path.Dir(c.Path) != kargs.Dir })
-	}
-	if err := r.activate(changes, false); err != nil {
+	if err := sw.finish(); err != nil {
 		r.logf("warning: %v", err)
 	}
 	return nil

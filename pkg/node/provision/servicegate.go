@@ -11,7 +11,7 @@ import (
 	"github.com/corebox-os/corebox/pkg/model/noded"
 	"github.com/corebox-os/corebox/pkg/model/nodedconf"
 	"github.com/corebox-os/corebox/pkg/node/change"
-	"github.com/corebox-os/corebox/pkg/node/plan"
+	"github.com/corebox-os/corebox/pkg/node/internal/unitset"
 )
 
 // A serviceGate decides what a trial means for the node's registered services and templates.
@@ -37,9 +37,8 @@ type serviceGate struct {
 }
 
 // newServiceGate takes what systemd says about the units concerned and their dependents.
-func newServiceGate(changes []change.Change, known []unit) serviceGate {
-	started, stopped := plan.Units(changes)
-	g := serviceGate{Units: slices.Concat(started, stopped), Removes: len(stopped) > 0, Projects: len(changedProjects(changes)) > 0}
+func newServiceGate(changes []change.Change, steps unitset.Steps, known []unit) serviceGate {
+	g := serviceGate{Units: slices.Concat(steps.Watched, steps.Gone), Removes: len(steps.Gone) > 0, Projects: len(changedProjects(changes)) > 0}
 	statesUnknown := len(known) == 0 && len(g.Units) > 0
 	g.Interrupts = statesUnknown || slices.ContainsFunc(known, unit.mayRun)
 	for _, u := range known {

@@ -7,7 +7,7 @@ import (
 	"testing"
 
 	"github.com/corebox-os/corebox/pkg/model/noded"
-	"github.com/corebox-os/corebox/pkg/node/change"
+	"github.com/corebox-os/corebox/pkg/node/internal/unitset"
 )
 
 func TestServiceGateJudges(t *testing.T) {
@@ -20,8 +20,7 @@ func TestServiceGateJudges(t *testing.T) {
 	running := func(name string) noded.Result { return noded.Result{Kind: noded.Container, ID: name} }
 	native := noded.Result{Kind: noded.Service, ID: "app", Name: "app"}
 	type results = []noded.Result
-	unitFile := change.Change{Path: "/etc/systemd/system/web.service", Old: change.NewFile(0o644, "old")}
-	removesWeb := newServiceGate([]change.Change{unitFile}, nil)
+	removesWeb := newServiceGate(nil, unitset.Steps{Gone: []string{"web.service"}}, nil)
 	restartsWeb := serviceGate{Units: []string{"web.service"}, Interrupts: true}
 	for name, test := range map[string]struct {
 		gate        serviceGate
@@ -66,18 +65,17 @@ func TestServiceGateDrains(t *testing.T) {
 		{Kind: noded.Service, ID: "unowned"}, {Kind: noded.Service, ID: "app:80", Container: true}, {Kind: noded.Template, ID: "proxy"},
 	}
 	for name, test := range map[string]struct {
-		path  string
-		known []unit
-		want  []string
+		changed string
+		known   []unit
+		want    []string
 	}{
-		"no unit changes":        {"/etc/motd", nil, nil},
-		"a running unit":         {"/etc/systemd/system/web.service", []unit{{name: "web.service", state: "active"}}, []string{"web", "short", "unowned"}},
-		"with its dependent":     {"/etc/systemd/system/db.service", []unit{{name: "db.service", state: "active"}, {name: "front.service", state: "active"}}, []string{"front", "unowned"}},
-		"a unit that is new":     {"/etc/systemd/system/db.service", []unit{{name: "db.service", state: "inactive"}}, nil},
-		"a template's instances": {"/etc/systemd/system/worker@.service", nil, []string{"worker", "unowned"}},
+		"no unit changes":        {"", nil, nil},
+		"a running unit":         {"web.service", []unit{{name: "web.service", state: "active"}}, []string{"web", "short", "unowned"}},
+		"with its dependent":     {"db.service", []unit{{name: "db.service", state: "active"}, {name: "front.service", state: "active"}}, []string{"front", "unowned"}},
+		"a unit that is new":     {"db.service", []unit{{name: "db.service", state: "inactive"}}, nil},
+		"a template's instances": {"worker@1.service", nil, []string{"worker", "unowned"}},
 	} {
-		changes := []change.Change{{Path: test.path, Old: change.NewFile(0o644, "old"), New: change.NewFile(0o644, "new")}}
-		if got := newServiceGate(changes, test.known).interrupted(services); !slices.Equal(got, test.want) {
+		if got := newServiceGate(nil, unitset.Steps{Watched: strings.Fields(test.changed)}, test.known).interrupted(services); !slices.Equal(got, test.want) {
 			t.Errorf("%s: drains %q, want %q", name, got, test.want)
 		}
 	}

@@ -10,6 +10,7 @@ import (
 
 	"github.com/corebox-os/corebox/pkg/model/noded"
 	"github.com/corebox-os/corebox/pkg/node/change"
+	"github.com/corebox-os/corebox/pkg/node/internal/unitset"
 )
 
 // This file has the I/O of a trial with noded; servicegate.go has the decisions.
@@ -62,7 +63,7 @@ func persist(ctx context.Context, attempt func() error) error {
 
 // prepareServices notes how the services and templates are doing, and drains those that the
 // changes will interrupt.
-func (n *Node) prepareServices(ctx context.Context, changes []change.Change, concerned []unit) (serviceGate, error) {
+func (n *Node) prepareServices(ctx context.Context, changes []change.Change, steps unitset.Steps, concerned []unit) (serviceGate, error) {
 	if !n.noded().InCluster() {
 		return serviceGate{}, nil
 	}
@@ -70,7 +71,7 @@ func (n *Node) prepareServices(ctx context.Context, changes []change.Change, con
 	if err != nil {
 		return serviceGate{}, err
 	}
-	g := newServiceGate(changes, units)
+	g := newServiceGate(changes, steps, units)
 	err = persist(ctx, func() (err error) {
 		g.Before, err = n.checkServices(ctx)
 		return err

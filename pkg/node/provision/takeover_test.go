@@ -69,7 +69,7 @@ func TestGroupDisablesAContainerOfTheOwnConfig(t *testing.T) {
 	n.must(os.Remove(n.path("/usr/bin/box"))) // so that nothing is pulled
 	n.must(n.setGroups("web", unitWith("name: a.service, enabled: false")))
 	n.expect(link, "/dev/null")
-	n.ran("systemctl stop -- a.service")
+	n.ran(" stop -- a.service")
 	n.must(n.setGroups("web", ""))
 	n.expect(link, "absent")
 }

@@ -15,7 +15,6 @@ import (
 
 	"github.com/corebox-os/corebox/pkg/base/atomicfile"
 	"github.com/corebox-os/corebox/pkg/node/change"
-	"github.com/corebox-os/corebox/pkg/node/plan"
 )
 
 const (
@@ -157,28 +156,30 @@ func (n *Node) beginTrial(ctx context.Context, t Trial) (trialState, error) {
 	if err := n.prefetch(ctx, changes); err != nil && !t.Restore {
 		return state, err
 	}
-	started, stopped := plan.Units(changes)
-	before, err := n.units(slices.Concat(started, stopped))
-	if err != nil {
+	var sw *unitSwitch
+	if t.Restore {
+		sw = n.forceSwitch(changes, nil)
+	} else if sw, err = n.planGroupSwitch(changes); err != nil {
 		return state, err
 	}
-	state = trialState{ID: t.ID, Attempts: state.Attempts + 1, Units: started, Projects: changedProjects(changes)}
+	before := sw.affected()
+	state = trialState{ID: t.ID, Attempts: state.Attempts + 1, Units: sw.steps.Watched, Running: slices.Clone(sw.Unfinished.Ran), Projects: changedProjects(changes)}
 	for _, u := range before {
 		if u.state == "active" {
 			state.Running = append(state.Running, u.name)
 		}
 	}
-	state.Services, err = n.prepareServices(ctx, changes, before)
+	state.Services, err = n.prepareServices(ctx, changes, sw.steps, before)
 	if err != nil && !t.Restore {
 		return state, err
 	}
 	if err := n.armTrial(state, t.Expiry); err != nil {
 		return state, err
 	}
-	if err := n.begin(changes); err != nil {
+	if err := sw.begin(func() error { return n.begin(changes) }); err != nil {
 		return state, errors.Join(err, n.stopTimer())
 	}
-	if err := n.activate(changes, false); err != nil && !t.Restore {
+	if err := sw.finish(); err != nil && !t.Restore {
 		_, undoErr := n.revertGroups(err.Error())
 		return state, errors.Join(err, undoErr)
 	}
@@ -202,6 +203,9 @@ func (n *Node) armTrial(state trialState, expiry time.Duration) error {
 func (n *Node) revertGroups(reason string) ([]change.Change, error) {
 	log := n.trialLog()
 	if !log.Touches(groupsFile) {
+		if err := n.resumeSwitch(); err != nil {
+			n.logf("warning: %v", err)
+		}
 		return nil, nil
 	}
 	state, err := n.trialState()
@@ -216,21 +220,17 @@ func (n *Node) revertGroups(reason string) ([]change.Change, error) {
 	if err := n.saveTrial(state); err != nil {
 		n.logf("warning: cannot store the trial: %v", err)
 	}
+	sw := n.beginRevert(state.Running)
 	n.keepEdits()
 	// The log stays open until systemd has been told, so that the next call repeats that too.
 	undone, err := log.Undo()
 	if err != nil {
 		return undone, err
 	}
-	if err := n.activate(undone, false); err != nil {
+	if err := sw.finish(); err != nil {
 		n.logf("warning: %v", err)
 	}
 	n.revertProjects(state, changedProjects(undone))
-	if len(state.Running) > 0 {
-		if err := n.Run(slices.Concat([]string{"systemctl", "--no-block", "start", "--"}, state.Running)...); err != nil {
-			n.logf("warning: %v", err)
-		}
-	}
 	if err := log.Commit(); err != nil {
 		return undone, err // the timer stays, and tries again
 	}

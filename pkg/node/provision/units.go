@@ -15,8 +15,6 @@ import (
 	"github.com/corebox-os/corebox/pkg/model/health"
 	"github.com/corebox-os/corebox/pkg/model/lockfile"
 	"github.com/corebox-os/corebox/pkg/model/project"
-	"github.com/corebox-os/corebox/pkg/node/change"
-	"github.com/corebox-os/corebox/pkg/node/plan"
 )
 
 // A unit is what systemd says about one.
@@ -28,6 +26,7 @@ type unit struct {
 	queued                         bool     // it has a job
 	mayRest                        bool     // a condition or a lock keeps it from running, or a socket or timer starts it on demand
 	isOptional                     bool     // its own condition has skipped it, or it is mounted on demand
+	isTimed                        bool     // a timer or a path starts it
 	standsBy                       bool     // the node does not hold its lock
 	dependents                     []string // stop and restart with it
 }
@@ -53,28 +52,13 @@ func (n *Node) units(names []string) (units []unit, err error) {
 				name: p["Id"], load: p["LoadState"], state: p["ActiveState"], sub: p["SubState"], result: p["Result"], kind: p["Type"],
 				invocation: p["InvocationID"], restarts: restarts, queued: p["Job"] != "", mayRest: p["ConditionResult"] == "no" || p["TriggeredBy"] != "" || hasLock,
 				isOptional: wasSkipped || p["TriggeredBy"] != "",
+				isTimed:    strings.Contains(p["TriggeredBy"], ".timer") || strings.Contains(p["TriggeredBy"], ".path"),
 				standsBy:   project.UnitStandsBy(n.Root, p["DropInPaths"]),
 				dependents: strings.Fields(p["RequiredBy"] + " " + p["BoundBy"] + " " + p["ConsistsOf"]),
 			})
 		}
 	}
 	return units, err
-}
-
-// restartFailed gives the changed units that have failed another start, which try-restart
-// does not: the change may be their repair. It also clears the failure of removed units.
-func (n *Node) restartFailed(changes []change.Change) error {
-	started, stopped := plan.Units(changes)
-	units, err := n.units(slices.Concat(started, stopped))
-	for _, u := range units {
-		if u.state == "failed" {
-			err = errors.Join(err, n.Run("systemctl", "reset-failed", "--", u.name))
-			if u.load == "loaded" && !slices.Contains(stopped, u.name) {
-				err = errors.Join(err, n.Run("systemctl", "--no-block", "start", "--", u.name))
-			}
-		}
-	}
-	return err
 }
 
 // problem says why a unit is not healthy, and whether waiting is of no use.
@@ -84,6 +68,7 @@ func (u unit) problem(ranBefore bool) (final bool, problem error) {
 		return false, fmt.Errorf("%s keeps restarting (%s)", u.name, u.result)
 	case u.state == "activating" && u.restarts > 0:
 		return false, fmt.Errorf("%s keeps restarting", u.name)
+	case u.isTimed && u.kind == "oneshot" && u.state == "activating": // a job may take hours
 	case u.queued, u.state == "activating", u.state == "deactivating", u.state == "reloading":
 		return false, fmt.Errorf("%s has not finished starting", u.name)
 	case u.state == "failed" && !u.standsBy:

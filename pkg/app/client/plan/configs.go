@@ -71,6 +71,9 @@ func (all Previews) Notes() []string {
 				s.Addf(node, "%s %s, which reads %s", verbs[r.Verb], r.Unit, r.Path)
 			}
 		}
+		for _, sentence := range p.Deferred {
+			s.Addf(node, "%s", sentence)
+		}
 		for _, name := range p.Unread {
 			s.Addf(node, "no unit is known to read %s, so none restarts for it; a unit can name it in X-RestartOn= or X-ReloadOn=", name)
 		}

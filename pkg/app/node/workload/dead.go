@@ -20,7 +20,6 @@ import (
 	"github.com/corebox-os/corebox/pkg/model/condition"
 	"github.com/corebox-os/corebox/pkg/model/finding"
 	"github.com/corebox-os/corebox/pkg/model/project"
-	"github.com/corebox-os/corebox/pkg/node/change"
 	"github.com/corebox-os/corebox/pkg/node/plan"
 )
 
@@ -227,18 +226,9 @@ func (w *Watch) unitsOfGroups(text []byte) (units []string, owners map[string]st
 		return nil, nil
 	}
 	owners = map[string]string{}
+	byFile := plan.ReadUnitsByFile(os.DirFS(string(w.Root)))
 	for name, group := range groups {
-		var files []change.Change
-		for path := range group.Record.Written {
-			if !strings.HasPrefix(path, "/etc/systemd/system/") && !strings.HasPrefix(path, "/etc/containers/systemd/") {
-				continue
-			}
-			entry, err := change.Tree(w.Root).Lookup(path)
-			if err == nil {
-				files = append(files, change.Change{Path: path, New: entry})
-			}
-		}
-		own, _ := plan.Units(files)
+		own := byFile.Of(group.Record.Written)
 		isConfig := project.ParseShare(group.Digest).Document == group.Digest // an application is judged by its containers
 		for _, unit := range own {
 			if slices.Contains(units, unit) {

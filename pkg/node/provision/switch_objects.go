@@ -1,0 +1,126 @@
+//go:build !client
+
+package provision
+
+import (
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"io/fs"
+	"os"
+	"slices"
+	"strings"
+
+	"github.com/corebox-os/corebox/pkg/node/internal/unitset"
+)
+
+// This file looks at the volumes and networks whose Quadlet files change, and deletes those that are to be created again.
+
+type foundObject struct {
+	unitset.Found
+	object unitset.Object
+}
+
+// findOutdated returns the objects that the engine has with other settings, and notes their services as Recreated.
+func (sw *unitSwitch) findOutdated() (outdated []foundObject, failed error) {
+	if sw.node.Output == nil || sw.Before.Unit("boxd.service") == nil {
+		return nil, nil
+	}
+	for _, o := range unitset.ChangedObjects(sw.Before, sw.After) {
+		found, exists, err := sw.inspect(o)
+		if err != nil {
+			failed = errors.Join(failed, fmt.Errorf("cannot inspect the %s %s: %w", o.Kind, o.Name, err))
+		} else if exists && o.IsOutdated(found) {
+			outdated = append(outdated, foundObject{found, o})
+			sw.Recreated = append(sw.Recreated, o.Service)
+		}
+	}
+	return outdated, failed
+}
+
+// inspected is what the engine says about a volume or a network.
+type inspected struct {
+	Driver, Mountpoint   string
+	Options, Labels      map[string]string
+	Internal, EnableIPv6 bool
+	IPAM                 struct{ Config []struct{ Subnet string } }
+}
+
+func (sw *unitSwitch) inspect(o unitset.Object) (found unitset.Found, exists bool, err error) {
+	n := sw.node
+	names, err := n.Output("box", o.Kind, "ls", "--format={{.Name}}")
+	if err != nil || !slices.Contains(strings.Fields(names), o.Name) {
+		return found, false, err
+	}
+	text, err := n.Output("box", o.Kind, "inspect", "--format={{json .}}", "--", o.Name)
+	if err != nil {
+		return found, true, err
+	}
+	var i inspected
+	if err := json.Unmarshal([]byte(text), &i); err != nil {
+		return found, true, err
+	}
+	found = unitset.Found{Driver: i.Driver, Options: i.Options, Labels: i.Labels, Internal: i.Internal, EnableIPv6: i.EnableIPv6}
+	for _, c := range i.IPAM.Config {
+		found.Subnets = append(found.Subnets, c.Subnet)
+	}
+	// A device keeps its files. They count only if a service would lose sight of them, and did not have to do without them before.
+	countsDevice := o.Previous != nil && !sw.isForced
+	found.MayHaveData = o.Kind == unitset.Volume && n.mayHaveData(i, countsDevice)
+	users, err := n.Output("box", "ps", "--all", "--format={{.Names}}", "--filter="+o.Kind+"="+o.Name)
+	found.Users = strings.Fields(users)
+	return found, true, err
+}
+
+func (n *Node) mayHaveData(volume inspected, countsDevice bool) bool {
+	device, options := volume.Options["device"], strings.Split(volume.Options["o"], ",")
+	switch {
+	case device == "":
+		return n.mayHaveFiles(volume.Mountpoint)
+	case !countsDevice, volume.Options["type"] == "tmpfs":
+		return false
+	case slices.Contains(options, "bind"), slices.Contains(options, "rbind"):
+		return n.mayHaveFiles(device)
+	}
+	return true
+}
+
+func (n *Node) mayHaveFiles(dir string) bool {
+	f, err := os.Open(n.path(dir))
+	if err != nil {
+		return !errors.Is(err, fs.ErrNotExist)
+	}
+	defer func() { _ = f.Close() }() // it was only read
+	_, err = f.Readdirnames(1)
+	return !errors.Is(err, io.EOF)
+}
+
+// deleteOutdated comes AFTER the containers have stopped. It looks again, because they may have written until then.
+func (sw *unitSwitch) deleteOutdated() (failed error) {
+	for _, o := range sw.outdated {
+		found, exists, err := sw.inspect(o)
+		if obstacle := o.Obstacle(found, sw.Before, nil); err == nil && obstacle != "" {
+			err = errors.New(obstacle)
+		}
+		if err == nil && exists {
+			err = sw.node.Run("box", o.Kind, "rm", "--", o.Name)
+		}
+		if err != nil {
+			failed = errors.Join(failed, fmt.Errorf("cannot create the %s %s again: %w", o.Kind, o.Name, err))
+		}
+	}
+	return failed
+}
+
+// deleteInBoot is for a boot that has undone a trial, whose settings the objects may have. The engine does not run yet, so
+// a unit deletes each before its service starts. Containers that a power cut has left would prevent that.
+func (s *script) deleteInBoot(changed []unitset.Object) {
+	const remove = `box container prune --force --filter=label=PODMAN_SYSTEMD_UNIT; box "$$0" rm -- "$$1"`
+	for _, o := range changed {
+		if o.Previous != nil && o.Previous.IsDisposable() && o.IsDisposable() {
+			s.run("systemd-run", "--quiet", "--collect", "--no-block", "--service-type=oneshot", "--property=Before="+o.Service,
+				"--property=After=boxd.socket", "/usr/bin/sh", "-c", remove, o.Kind, o.Name)
+		}
+	}
+}

@@ -1,0 +1,126 @@
+package provision
+
+import (
+	"errors"
+	"fmt"
+	"os"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+)
+
+// runs makes systemd report these units as active, and no others.
+func (n *testNode) runs(names ...string) {
+	n.Output = func(command ...string) (text string, _ error) {
+		for _, name := range names {
+			if command[0] == "systemctl" {
+				text += "Id=" + name + "\nLoadState=loaded\nActiveState=active\n\n"
+			}
+		}
+		return text, nil
+	}
+}
+
+func stackConfig(word string) string {
+	const contents = "[Service]\nWorkingDirectory=/srv/stack\nExecStart=/usr/bin/sync\nExecStop=/usr/bin/sync\n[Install]\nWantedBy=multi-user.target"
+	return oneFile("/srv/stack/compose.yaml", word) + unitWith(fmt.Sprintf("name: a.service, enabled: true, contents: %q", contents))
+}
+
+func TestAUnitStopsWithTheFilesThatItStartedWith(t *testing.T) {
+	n := groupNode(t, stackConfig("own"))
+	var seen []string
+	n.Run = func(command ...string) error {
+		if slices.Contains(command, "stop") && slices.Contains(command, "a.service") {
+			text, _ := os.ReadFile(n.path("/var/srv/stack/compose.yaml"))
+			seen = append(seen, string(text))
+		}
+		return nil
+	}
+	stopsWith := func(word string, err error) {
+		t.Helper()
+		require.NoError(t, err)
+		require.NotEmpty(t, seen)
+		assert.Equal(t, word, seen[0])
+		assert.NoFileExists(t, n.path(switchFile))
+		seen = nil
+	}
+	stopsWith("own", n.apply(butane+stackConfig("tried"), time.Hour))
+	_, err := n.Revert()
+	stopsWith("tried", err)
+	stopsWith("own", n.apply(butane, 0))
+
+	n.must(n.TryGroups(t.Context(), trialOf("web", stackConfig("group"))))
+	_, err = n.RevertGroups("cancelled")
+	stopsWith("group", err)
+}
+
+func TestAUnitRunsAgainIfItsTurnEndsBeforeTheFilesChange(t *testing.T) {
+	n := groupNode(t, "")
+	n.must(n.setGroups("web", stackConfig("one")))
+	n.runs("a.service")
+	changes, err := n.planGroups(t.Context(), trialOf("web", "").Documents)
+	require.NoError(t, err)
+	sw, err := n.planSwitch(changes)
+	require.NoError(t, err)
+	require.NoError(t, sw.stop())
+	n.ran("stop -- a.service")
+
+	n.unitStates("ActiveState=inactive")
+	_, err = n.Revert() // as the timer does
+	require.ErrorIs(t, err, errNoTrial)
+	n.ran("--no-block start -- a.service")
+	assert.NoFileExists(t, n.path(switchFile))
+}
+
+func TestAUnitThatEndsAsFailedIsResetOnce(t *testing.T) {
+	n := groupNode(t, "")
+	n.must(n.setGroups("web", stackConfig("one")))
+	n.commands.Reset()
+	n.unitStates("ActiveState=active", "ActiveState=failed")
+	n.must(n.setGroups("web", ""))
+	assert.Equal(t, 1, strings.Count(n.commands.String(), "reset-failed -- a.service\n"))
+	assert.NotContains(t, n.commands.String(), "start -- a.service")
+}
+
+func TestAGroupCannotStopNoded(t *testing.T) {
+	n := groupNode(t, "")
+	n.fails(n.setGroups("web", unitWith("name: noded.service, mask: true")), "would stop noded.service")
+}
+
+func TestAVolumeIsCreatedAgainOnlyWhileItIsEmpty(t *testing.T) {
+	const data = "/var/lib/boxd/volumes/systemd-v/_data"
+	volume := func(lines string) string { return oneFile("/etc/containers/systemd/v.volume", "[Volume]\n"+lines) }
+	changed := volume("Type=tmpfs\nDevice=tmpfs")
+	n := groupNode(t, "")
+	n.must(n.setGroups("web", volume("")))
+	n.Output = func(command ...string) (string, error) {
+		return map[string]string{"ls": "systemd-v\n", "inspect": `{"Mountpoint": "` + data + `"}`}[command[2]], nil
+	}
+
+	n.write(data+"/precious", "")
+	assert.Contains(t, n.preview("web", changed).Refusal, "the volume systemd-v exists with other settings, and may have data")
+	n.commands.Reset()
+	n.fails(n.setGroups("web", changed), "may have data")
+	assert.Empty(t, n.commands.String())
+
+	n.must(os.Remove(n.path(data + "/precious")))
+	record := n.Run
+	n.Run = func(command ...string) error {
+		if slices.Contains(command, "v-volume.service") {
+			return errors.Join(os.WriteFile(n.path(data+"/saved-at-the-stop"), nil, 0o600), record(command...))
+		}
+		return record(command...)
+	}
+	n.fails(n.setGroups("web", changed), "may have data")
+	assert.NotContains(t, n.commands.String(), "volume rm")
+	n.expect("/etc/containers/systemd/v.volume", "<[Volume]\n>")
+
+	n.Run = record
+	n.must(os.Remove(n.path(data + "/saved-at-the-stop")))
+	n.must(n.setGroups("web", changed))
+	n.ran("box volume rm -- systemd-v\nsystemctl daemon-reload")
+}
