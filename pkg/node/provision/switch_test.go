@@ -124,3 +124,28 @@ func TestAVolumeIsCreatedAgainOnlyWhileItIsEmpty(t *testing.T) {
 	n.must(n.setGroups("web", changed))
 	n.ran("box volume rm -- systemd-v\nsystemctl daemon-reload")
 }
+
+func TestWhichVolumesMayHaveData(t *testing.T) {
+	n := &testNode{t: t}
+	n.Root = t.TempDir()
+	n.write("/full/file", "")
+	n.must(os.Mkdir(n.path("/empty"), 0o755))
+	for _, c := range []struct {
+		mountpoint, kind, options, device string
+		want                              bool
+	}{
+		{mountpoint: "/full", want: true},
+		{mountpoint: "/full/file", want: true},
+		{mountpoint: "/empty"},
+		{mountpoint: "/absent"},
+		{options: "ro,bind", device: "/full", want: true},
+		{options: "bind", device: "/empty"},
+		{options: "rbind", device: "/empty"},
+		{kind: "tmpfs", device: "tmpfs"},
+		{kind: "nfs", device: ":/empty", want: true},
+	} {
+		volume := inspected{Mountpoint: c.mountpoint, Options: map[string]string{"type": c.kind, "o": c.options, "device": c.device}}
+		assert.Equal(t, c.want, n.mayHaveData(volume, true), c)
+		assert.Equal(t, c.want && c.device == "", n.mayHaveData(volume, false), c)
+	}
+}

@@ -7,7 +7,7 @@ import (
 // readLocks notes the units that run only on the holder of a lock. noded starts and stops those, and their drop-in is no change.
 func (s *Set) readLocks() {
 	for _, file := range s.tree.list(lockfile.Dir) {
-		if !lockfile.IsFile(file) {
+		if !lockfile.Is(file) {
 			continue
 		}
 		text, _ := s.tree.ReadFile(file)              // what cannot be read guards nothing

@@ -109,7 +109,10 @@ func (o Object) IsDisposable() bool {
 // IsOutdated reports whether the engine has the object with other settings. A new file adopts one that does not contradict it.
 func (o Object) IsOutdated(f Found) bool {
 	options := o.assignments("--opt")
+	lacksDetail := !includes(f.Labels, o.assignments("--label")) || !includes(f.Options, options)
 	switch {
+	case o.Previous == nil && lacksDetail && !f.MayHaveData && len(f.Users) == 0: // as a deleted group leaves it
+		return true
 	case o.Kind == Volume && o.Previous == nil:
 		return len(options) > 0 && !maps.Equal(options, f.Options)
 	case o.Kind == Volume:
@@ -121,6 +124,15 @@ func (o Object) IsOutdated(f Found) bool {
 	lacksIPv6 := slices.Contains(o.Args, "--ipv6") && !f.EnableIPv6
 	driver := cmp.Or(append(valuesOf(o.Args, "--driver"), "bridge")...)
 	return lacksSubnet || lacksIPv6 || driver != f.Driver || slices.Contains(o.Args, "--internal") != f.Internal
+}
+
+func includes(all, part map[string]string) bool {
+	for key, value := range part {
+		if all[key] != value {
+			return false
+		}
+	}
+	return true
 }
 
 // hasLabels compares only the labels that the change sets or drops.

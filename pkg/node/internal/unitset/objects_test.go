@@ -24,6 +24,7 @@ func TestWhichObjectsAreCreatedAgain(t *testing.T) {
 		"a changed network":           {"v.network", "[Network]", "[Network]|Internal=true", Found{Users: []string{"systemd-a"}}, again},
 		"one with another container":  {"v.network", "[Network]", "[Network]|Internal=true", Found{Users: []string{"systemd-a", "mine"}}, "the container mine uses it"},
 		"a network that fits":         {"v.network", "", "[Network]|Subnet=10.1.0.0/24", Found{Driver: "bridge", Subnets: []string{"10.1.0.0/24"}}, stays},
+		"one with an old label":       {"v.network", "", "[Network]|Label=a=2", Found{Driver: "bridge", Labels: map[string]string{"a": "1"}}, again},
 		"a network that was internal": {"v.network", "", "[Network]", Found{Driver: "bridge", Internal: true}, again},
 	} {
 		t.Run(name, func(t *testing.T) {

@@ -237,7 +237,7 @@ func (s *switcher) renew(name string) {
 	case !s.States[name].mayRun(), s.isRunningJob(name):
 	case after.is(".target", ".slice"): // systemd's reload is all that they need
 	case isMount && (before == nil || !differ(before, after)):
-	case before != nil && differInOptionsOnly(before, after):
+	case isMount && mayRemount(before, after):
 		s.reloaded[name] = true
 	case !s.mayStop(name):
 	case isMount, after.is(".socket") && !after.acceptsConnections(), s.needsOldFiles(name), s.restartGoesTooFar(name), s.awaitsNewUnit(name):

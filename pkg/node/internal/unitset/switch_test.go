@@ -184,8 +184,12 @@ func TestSwitch(t *testing.T) {
 		"what a daemon on demand wants": {running: "boxd.service", change: files{"a.service": daemon, "docker.service.wants/a.service": symlink}, want: "start a"},
 		"another device":                {before: disk, change: files{"var-srv-data.mount": "[Mount]|What=/dev/vdc|Where=/var/srv/data"}, want: "stop db var-srv-data.mount; first var-srv-data.mount; start db"},
 		"other options of a mount":      {before: disk, change: files{"var-srv-data.mount": disk["var-srv-data.mount"] + "|Options=noatime"}, want: "reload var-srv-data.mount"},
-		"a removed mount":               {before: disk, change: files{"var-srv-data.mount": ""}, want: "stop db var-srv-data.mount; start db"},
-		"a line of fstab":               {before: files{"/etc/fstab": "/dev/vdb /srv/a ext4 nofail"}, change: files{"/etc/fstab": "#"}, want: "stop var-srv-a.mount"},
+		"an option that is dropped": {
+			before: with(disk, files{"var-srv-data.mount.d/a.conf": "[Mount]|Options=ro"}), change: files{"var-srv-data.mount.d/a.conf": ""},
+			want: "stop db var-srv-data.mount; first var-srv-data.mount; start db",
+		},
+		"a removed mount": {before: disk, change: files{"var-srv-data.mount": ""}, want: "stop db var-srv-data.mount; start db"},
+		"a line of fstab": {before: files{"/etc/fstab": "/dev/vdb /srv/a ext4 nofail"}, change: files{"/etc/fstab": "#"}, want: "stop var-srv-a.mount"},
 		"the engine's disk": {
 			before: files{"/etc/fstab": "/dev/vdb /var/lib/boxd ext4"}, change: files{"/etc/fstab": ""},
 			want: "later: var-lib-boxd.mount stays as it is until the next boot, because the OS uses it",

@@ -260,11 +260,36 @@ func differ(before, after *Unit) bool {
 	return hasOtherMounts || before.Text != after.Text && differIn(before, after, counts)
 }
 
-// differInOptionsOnly reports whether a remount turns one mount into the other.
-func differInOptionsOnly(before, after *Unit) bool {
+// mayRemount reports whether a remount turns one mount into the other. It cannot change every option, and keeps one that is dropped.
+func mayRemount(before, after *Unit) bool {
 	isMore := func(s systemdconf.Setting) bool { return s.Section == "Mount" && s.Key != "Options" }
-	isBind := strings.Contains(before.settings.Last("Mount", "Options")+after.settings.Last("Mount", "Options"), "bind")
-	return after.is(".mount") && !isBind && slices.Equal(before.mounts, after.mounts) && !differIn(before, after, isMore)
+	if !after.is(".mount") || !slices.Equal(before.mounts, after.mounts) || differIn(before, after, isMore) {
+		return false
+	}
+	old, next := before.mountOptions(), after.mountOptions()
+	for key := range old {
+		if _, stays := next[key]; !stays || key == "bind" || key == "rbind" {
+			return false
+		}
+	}
+	for key, option := range next {
+		if option != old[key] && !slices.Contains(strings.Fields("ro noatime nodev noexec nosuid size nr_inodes"), key) {
+			return false
+		}
+	}
+	return true
+}
+
+// mountOptions returns the options that reach the kernel, by their names.
+func (u *Unit) mountOptions() map[string]string {
+	options := map[string]string{}
+	for option := range strings.SplitSeq(u.settings.Last("Mount", "Options"), ",") {
+		key, _, _ := strings.Cut(option, "=")
+		if !strings.HasPrefix(key, "x-") && !slices.Contains([]string{"", "defaults", "rw", "auto", "noauto", "nofail", "_netdev"}, key) {
+			options[key] = option
+		}
+	}
+	return options
 }
 
 func (u *Unit) hasStopCommands() bool {
