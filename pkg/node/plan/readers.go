@@ -36,7 +36,7 @@ func WithReaders(changes []change.Change, system System, layers []Layer, units *
 		}
 		reads := f.readsOf(u)
 		for i, c := range changes {
-			verb := reads.verbFor(c.Path)
+			verb := reads.verbFor(c)
 			if r := (change.Reader{Unit: unitset.Pattern(u.Name), Verb: verb}); verb != "" && mayBeRead(c) && !slices.Contains(c.Readers, r) {
 				changes[i].Readers = append(slices.Clip(c.Readers), r)
 			}
@@ -82,15 +82,17 @@ type readerFinder struct {
 type reads struct {
 	atStart  []string // in a way that no reload repeats
 	onReload []string
+	tested   []string // by a condition, for which only their existence counts
 	others   []string
 	restart  change.Verb
 }
 
 // verbFor prefers a restart, because only that proves that the service can start with the file.
-func (r reads) verbFor(name string) change.Verb {
-	matches := func(pattern string) bool { _, found := matchAbove(pattern, name); return found }
+func (r reads) verbFor(c change.Change) change.Verb {
+	matches := func(pattern string) bool { _, found := matchAbove(pattern, c.Path); return found }
+	comesOrGoes := c.Old.Kind == change.Absent || c.New.Kind == change.Absent
 	switch {
-	case slices.ContainsFunc(r.atStart, matches):
+	case slices.ContainsFunc(r.atStart, matches), comesOrGoes && slices.Contains(r.tested, c.Path):
 		return r.restart
 	case slices.ContainsFunc(r.onReload, matches):
 		return change.Reload
@@ -144,6 +146,8 @@ func (f readerFinder) readsOf(u *unitset.Unit) reads {
 		case "ExecStartPre", "ExecStartPost", "ExecCondition", "Environment", "WorkingDirectory", "BindPaths", "BindReadOnlyPaths",
 			"StandardInput", "OpenFile":
 			r.others = append(r.others, f.pathsIn(value)...)
+		case "ConditionPathExists", "ConditionFileNotEmpty", "ConditionFileIsExecutable", "AssertPathExists", "AssertFileNotEmpty", "AssertFileIsExecutable":
+			r.tested = append(r.tested, f.pathsIn(value)...)
 		case "ConfigurationDirectory":
 			for dir := range strings.FieldsSeq(value) {
 				r.others = append(r.others, f.pathsIn("/etc/"+dir)...)

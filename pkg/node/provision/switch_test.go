@@ -149,3 +149,14 @@ func TestWhichVolumesMayHaveData(t *testing.T) {
 		assert.Equal(t, c.want && c.device == "", n.mayHaveData(volume, false), c)
 	}
 }
+
+func TestTheFileOfAConditionStartsItsUnit(t *testing.T) {
+	const contents = "[Unit]\nConditionPathExists=/etc/flag\n[Service]\nExecStart=/usr/bin/sync\n[Install]\nWantedBy=multi-user.target"
+	config := unitWith(fmt.Sprintf("name: a.service, enabled: true, contents: %q", contents))
+	n := groupNode(t, config)
+	n.unitStates("ActiveState=inactive ConditionResult=no")
+	n.must(n.apply(butane+oneFile("/etc/flag", "one")+config, 0))
+	n.ran("--no-block start -- a.service")
+	n.must(n.apply(butane+oneFile("/etc/flag", "two")+config, 0))
+	assert.NotContains(t, n.commands.String(), "a.service")
+}

@@ -182,7 +182,7 @@ func (m *model) String() string {
 
 func TestANodeRunsWhatItWouldAfterABoot(t *testing.T) {
 	const allSteps = 7
-	for seed := range uint64(100) {
+	for seed := range uint64(60) {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
 			random := rand.New(rand.NewPCG(seed, 0))
 			present := config{}

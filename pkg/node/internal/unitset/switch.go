@@ -328,14 +328,24 @@ func (s *switcher) starts(name string) bool {
 		return true
 	case state == Failed && s.changed[name] && !s.isJob(name): // the change may be its repair
 		return true
-	case !s.wanted[name]:
+	case !s.wanted[name], s.isDisplaced(name, s.After, s.wanted):
 		return false
+	case s.isDisplaced(name, s.Before, s.wasWanted):
+		return true
 	case u.IsOS:
 		return s.isSwitched(name) || s.halted[name] && state == Unknown || slices.Contains(s.Unfinished.Changed, name)
 	case s.changed[name], !s.wasWanted[name], s.Before.guarded[name] && !s.After.guarded[name]:
 		return true
 	}
 	return !u.endsByItself() && (s.halted[name] || s.requiresChanged(name))
+}
+
+// isDisplaced reports whether a boot starts a unit of the user that conflicts with this one, as another time daemon does.
+func (s *switcher) isDisplaced(name string, set *Set, wanted group) bool {
+	return slices.ContainsFunc(s.names, func(other string) bool {
+		u := set.Unit(other)
+		return u != nil && !u.IsOS && wanted[other] && slices.Contains(u.conflicts, name)
+	})
 }
 
 // requiresChanged reports whether a unit may have been kept from starting by one that is changed now.

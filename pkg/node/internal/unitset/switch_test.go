@@ -148,6 +148,10 @@ func TestSwitch(t *testing.T) {
 			before: files{"pre.service": daemon, "sshd.service.requires/pre.service": symlink, "sysinit.target.requires/pre.service": symlink},
 			change: files{"pre.service": newDaemon}, want: "stop pre; start pre",
 		},
+		"a unit that has displaced another": {
+			before: with(web, files{"web.service": "[Unit]|Conflicts=sshd.service|" + daemon}), stopped: "sshd.service",
+			change: files{"web.service": ""}, want: "stop web; start sshd",
+		},
 		"a stop command that reads a file": {before: with(web, files{"web.service": daemon + "|ExecStop=/bin/down"}), reads: "web.service", want: "stop web; start web"},
 		"a unit that refuses a stop": {
 			before: with(web, files{"web.service.d/a.conf": "[Unit]|RefuseManualStop=yes"}), change: files{"web.service": newDaemon},

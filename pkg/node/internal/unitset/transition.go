@@ -121,7 +121,7 @@ func (t Transition) Concerned() []string {
 		}
 		next := slices.Concat(dependents[name], triggers[name], []string{u.triggers})
 		if old := t.Before.Unit(name); old != nil {
-			next = append(next, old.triggers)
+			next = slices.Concat(next, []string{old.triggers}, old.conflicts)
 		}
 		return next
 	})

@@ -29,6 +29,7 @@ type Unit struct {
 	requires    []string // it cannot start without them
 	partOf      []string // it stops and restarts with them
 	mounts      []string // of the user, that have its paths
+	conflicts   []string // its start stops them
 	after       []string
 	before      []string
 	triggers    string // what a socket, a timer, a path or an automount starts
@@ -148,7 +149,7 @@ func (s *Set) addDependencies(u *Unit, names []string) {
 	required := slices.Concat(named("Requires", "BindsTo"), s.linked(names, ".requires"))
 	u.requires = slices.Concat(required, named("Requisite"))
 	u.pulls = slices.Concat(required, named("Wants", "Upholds", "Sockets"), s.linked(names, ".wants", ".upholds"))
-	u.partOf = named("PartOf", "StopPropagatedFrom")
+	u.partOf, u.conflicts = named("PartOf", "StopPropagatedFrom"), named("Conflicts")
 	for _, dir := range u.paths() {
 		u.pulls = append(u.pulls, s.mountsOf(dir)...)
 		u.mounts = append(u.mounts, s.mountsOf(s.tree.resolve(dir))...) // systemd does not see that /srv is /var/srv
