@@ -17,6 +17,7 @@ import (
 	"github.com/corebox-os/corebox/pkg/app/helper/internal/backup/save"
 	"github.com/corebox-os/corebox/pkg/app/helper/internal/backup/schedule"
 	"github.com/corebox-os/corebox/pkg/app/helper/internal/backup/session"
+	"github.com/corebox-os/corebox/pkg/app/helper/internal/backup/writers"
 	"github.com/corebox-os/corebox/pkg/app/oldsite"
 	"github.com/corebox-os/corebox/pkg/model/project"
 )
@@ -33,6 +34,11 @@ func addDataVerbs(add func(string, cobra.PositionalArgs, func(context.Context, [
 		ctx, stop := signal.NotifyContext(ctx, syscall.SIGTERM)
 		defer stop()
 		return save.RunInherited(ctx, node, args[0])
+	})
+	add(writers.Verb, cobra.MinimumNArgs(2), func(ctx context.Context, args []string) error {
+		group, paths := args[0], args[1:]
+		observer := writers.Observer{Local: project.Local{Root: node.Root, Group: group}}
+		return observer.Serve(paths, writers.Classifier(ctx, node.Docker.Client(), group), func() { _, _ = os.Stdout.WriteString("\n") }) // its caller may have gone
 	})
 	add(oldsite.SourceVerb, cobra.MinimumNArgs(1), func(ctx context.Context, paths []string) error {
 		session.ServeSource(ctx, paths, os.Stdin, os.Stdout)

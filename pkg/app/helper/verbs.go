@@ -192,7 +192,7 @@ func (n node) carryOut(ctx context.Context, e *engine.Engine, a project.Assignme
 // says less than what its way back has reported meanwhile.
 func noteStuck(e *engine.Engine, failure error) {
 	way, isOfWayBack := errors.AsType[execute.WayBackError](failure)
-	if !isOfWayBack || errors.Is(failure, context.DeadlineExceeded) || errors.Is(failure, errReassigned) {
+	if !isOfWayBack || errors.Is(failure, context.DeadlineExceeded) || errors.Is(failure, errReassigned) || operation.HasGivenWay(failure) {
 		return
 	}
 	if err := entrance.SetStuck(e.Local, observe.Redact(e.Local, way.Cause.Error())); err != nil {

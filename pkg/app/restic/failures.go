@@ -251,3 +251,8 @@ func (c *Complaints) Explain(verb string, code int) error {
 	}
 	return fmt.Errorf("restic %s has exited with code %d: %s", verb, code, text)
 }
+
+// IsUnknownFlag reports whether a run has failed because this version of restic lacks an option. It has no exit code for that.
+func IsUnknownFlag(err error) bool {
+	return err != nil && strings.Contains(err.Error(), "unknown flag: ")
+}

@@ -12,9 +12,12 @@ import (
 	"path/filepath"
 	"slices"
 	"strconv"
+	"sync"
 	"time"
 
 	"golang.org/x/sys/unix"
+
+	"github.com/corebox-os/corebox/pkg/app/helper/internal/backup/treecopy"
 )
 
 // This file chooses and copies the files that may change before they are read, and reads all files.
@@ -198,7 +201,13 @@ func (v *View) copyFile(ctx context.Context, n *node, buffer, zeros []byte) (err
 	old := c.blocks
 	c.version, c.blocks = version{}, nil
 	var size int64
+	holes, ofZeros := treecopy.Holes{File: from}, sync.OnceValue(func() uint64 { return maphash.Bytes(c.seed, zeros) })
 	for size < n.size && size%blockSize == 0 {
+		isInHole := size+blockSize <= n.size && holes.Has(size, blockSize)
+		if isInHole && (len(c.blocks) >= len(old) || old[len(c.blocks)] == ofZeros()) { // and the copy has zeros there
+			c.blocks, size = append(c.blocks, ofZeros()), size+blockSize
+			continue
+		}
 		length, err := from.ReadAt(buffer[:min(blockSize, n.size-size)], size)
 		if err != nil && !errors.Is(err, io.EOF) || ctx.Err() != nil {
 			return cmp.Or(context.Cause(ctx), err)

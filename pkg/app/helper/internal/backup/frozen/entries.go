@@ -117,7 +117,7 @@ func (v *View) Entries() (all []Entry) {
 }
 
 // Read passes on the content of a regular file as the view has it. If the file has changed since the scan, it fails
-// AFTER the read, with an error for which IsChange is true.
+// AFTER the read, with an error for which IsChange is true. The section is of an *os.File.
 func (v *View) Read(name string, read func(*io.SectionReader) error) error {
 	n := v.find(name)
 	if n == nil || !n.isRegular() {

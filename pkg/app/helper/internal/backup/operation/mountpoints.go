@@ -16,6 +16,7 @@ import (
 	"github.com/corebox-os/corebox/pkg/app/helper/internal/reconcile/spec"
 	"github.com/corebox-os/corebox/pkg/app/helper/internal/reconcile/state"
 	"github.com/corebox-os/corebox/pkg/model/condition"
+	"github.com/corebox-os/corebox/pkg/model/entrance"
 	"github.com/corebox-os/corebox/pkg/model/project"
 )
 
@@ -36,7 +37,7 @@ func (o *Operation) Vacate(ctx context.Context, places []spec.Place) error {
 	}
 	wasRunning := false
 	err := o.InTurn(ctx, func() error {
-		if err := o.CheckCalm(); err != nil { // a trial would take the stop for a failure
+		if err := o.CheckCalm(); err != nil && !entrance.IsHalted(o.Local) { // a trial would take the stop for a failure
 			return err
 		}
 		a, services, err := o.Assigned()

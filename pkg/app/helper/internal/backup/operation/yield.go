@@ -3,6 +3,7 @@ package operation
 import (
 	"context"
 	"errors"
+	"sync"
 	"time"
 
 	"github.com/corebox-os/corebox/pkg/app/helper/internal/reconcile/engine"
@@ -15,6 +16,8 @@ import (
 const (
 	// RestoreLock is locked while a restore waits for project.DataLock.
 	RestoreLock = "restore.lock"
+	// TakeoverLock is locked during all of a restore. The way back of a failed upgrade waits meanwhile.
+	TakeoverLock = "takeover.lock"
 	// waitLock is locked while anything but a scheduled backup waits for project.DataLock.
 	waitLock = "wait.lock"
 )
@@ -52,6 +55,27 @@ func (o *Operation) Waiter(ctx context.Context, isScheduled bool) GaveWay {
 		return "a deploy"
 	}
 	return ""
+}
+
+// UntilRestore does some work of a way back, and ends it with GaveWay when a restore begins, or has begun.
+func (o *Operation) UntilRestore(ctx context.Context, work func(context.Context) error) error {
+	const restore = GaveWay("a restore")
+	host := o.Host()
+	if staysLocked(ctx, host, TakeoverLock) {
+		return restore
+	}
+	ctx, cancel := context.WithCancelCause(ctx)
+	var watcher sync.WaitGroup
+	defer watcher.Wait()
+	defer cancel(nil)
+	watcher.Go(func() {
+		for ; ctx.Err() == nil; host.Sleep(ctx, time.Second) {
+			if staysLocked(ctx, host, TakeoverLock) {
+				cancel(restore)
+			}
+		}
+	})
+	return OrCause(ctx, work(ctx))
 }
 
 func staysLocked(ctx context.Context, host *engine.Engine, name string) bool {

@@ -16,6 +16,7 @@ import (
 	"github.com/corebox-os/corebox/pkg/app/helper/internal/backup/operation"
 	"github.com/corebox-os/corebox/pkg/app/helper/internal/backup/pipes"
 	"github.com/corebox-os/corebox/pkg/app/helper/internal/reconcile/state"
+	"github.com/corebox-os/corebox/pkg/app/restic"
 	"github.com/corebox-os/corebox/pkg/app/transfer"
 	"github.com/corebox-os/corebox/pkg/base/size"
 )
@@ -30,15 +31,15 @@ func (r *Repository) ReadDefinition(ctx context.Context, id string) (d *transfer
 	return d, err
 }
 
-// ReadFrom passes on a file of a snapshot, or a directory as a tar archive.
-func (r *Repository) ReadFrom(ctx context.Context, id, name string, read func(io.Reader) error) error {
+// ReadFrom passes on a file of a snapshot, or a directory as a tar archive. The options are for restic.
+func (r *Repository) ReadFrom(ctx context.Context, id, name string, read func(io.Reader) error, options ...string) error {
 	ctx, giveUp := context.WithCancelCause(ctx)
 	defer giveUp(nil)
 	output, stdout := io.Pipe()
 	result := make(chan error, 1)
 	go func() {
 		// It takes no lock, so that a dead node's lock is not in the way.
-		result <- r.Run(ctx, Run{Args: []string{"dump", id, name, "--json", "--quiet", "--no-lock"}, Stdout: stdout})
+		result <- r.Run(ctx, Run{Args: append([]string{"dump", id, name, "--json", "--quiet", "--no-lock"}, options...), Stdout: stdout})
 		_ = stdout.Close() // it never fails
 	}()
 	invalid := read(output)
@@ -91,7 +92,7 @@ func (r *Repository) Download(ctx context.Context, s transfer.Snapshot, name, to
 	one := Run{Args: slices.Concat([]string{"restore", s.ID, "--no-lock", "--target", target}, selection, []string{"--sparse"})}
 	one.Mounts = []mount.Mount{operation.Bind(dir, path.Join(target, path.Dir(name)), false)}
 	err = r.Run(ctx, one)
-	if err != nil && strings.Contains(err.Error(), "unknown flag: --sparse") { // before version 0.15
+	if restic.IsUnknownFlag(err) { // before version 0.15
 		one.Args = one.Args[:len(one.Args)-1]
 		err = r.Run(ctx, one)
 	}

@@ -20,13 +20,15 @@ import (
 // A Repository belongs to one service, or to all services that inherit their backups.
 // Its snapshots have the group as their host, and the service as their tag.
 type Repository struct {
-	Op         *operation.Operation
-	Settings   *project.Backup
-	Service    project.Service
-	Owner      transfer.Owner
-	hostname   string             // in restic's locks
-	IsMisread  bool               // MisreadPassword is in use
-	OnStall    func(cause string) // if set, it hears why restic keeps trying, and "" when that is over
+	Op        *operation.Operation
+	Settings  *project.Backup
+	Service   project.Service
+	Owner     transfer.Owner
+	hostname  string             // in restic's locks
+	IsMisread bool               // MisreadPassword is in use
+	OnStall   func(cause string) // if set, it hears why restic keeps trying, and "" when that is over
+	// OnIdle, if set, hears why restic has done no work for half a minute, and "" whenever it works.
+	OnIdle     func(cause string)
 	HasNoCache bool
 	// IsOfTurn leaves a container that outlives this process to the group's next operation, although Op is not exclusive.
 	IsOfTurn bool

@@ -12,6 +12,7 @@ import (
 	"path"
 	"slices"
 	"strings"
+	"sync/atomic"
 	"time"
 
 	"github.com/moby/moby/api/types/container"
@@ -206,13 +207,18 @@ func (r *Repository) RunOnce(ctx context.Context, one Run) error {
 	defer giveUp(nil)
 	said := restic.Complaints{OnStall: r.OnStall, GiveUp: giveUp}
 	defer said.EndStall()
+	var retried atomic.Pointer[string]
 	if one.isBrief {
 		said.MaxRetries = briefRetries
 		silence := time.AfterFunc(15*time.Second, func() { r.Op.Notef("waiting for a response from the repository of %s", r.Service.Name) })
 		defer silence.Stop()
 	} else {
-		said.OnRetry = func(cause string) { r.Op.Notef("restic keeps trying: %s", r.Redact(cause)) }
+		said.OnRetry = func(cause string) {
+			retried.Store(&cause)
+			r.Op.Notef("restic keeps trying: %s", r.Redact(cause))
+		}
 	}
+	defer r.watchWork(ctx, created.ID, &retried)()
 	code, err := r.Op.Node.Attend(ctx, created.ID, one.Stdin, one.Stdout, &said)
 	if input, hasFailed := errors.AsType[operation.InputError](err); hasFailed {
 		return operation.OrCause(ctx, input.Unwrap())

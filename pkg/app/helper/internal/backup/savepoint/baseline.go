@@ -133,7 +133,9 @@ func sumFiles(ctx context.Context, shown listing, last baseline, patience time.D
 		if err != nil && !frozen.IsChange(err) && !isLate {
 			return nil, fmt.Errorf("cannot read %q: %w", f.Name, err)
 		}
-		err = nil
+		if err != nil {
+			f.Sums, err = nil, nil
+		}
 	}
 	return files, nil
 }

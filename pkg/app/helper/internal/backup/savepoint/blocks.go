@@ -8,6 +8,8 @@ import (
 	"errors"
 	"io"
 	"os"
+
+	"github.com/corebox-os/corebox/pkg/app/helper/internal/backup/treecopy"
 )
 
 // This file compares content block by block, and keeps blocks on the node.
@@ -30,6 +32,7 @@ func newKey() (k key) {
 type summer struct {
 	mac    cipher.AEAD
 	buffer []byte
+	zeros  map[int]sum // by their number
 }
 
 func newSummer(k key) (*summer, error) {
@@ -38,7 +41,7 @@ func newSummer(k key) (*summer, error) {
 		return nil, err
 	}
 	mac, err := cipher.NewGCM(block)
-	return &summer{mac, make([]byte, blockSize)}, err
+	return &summer{mac, make([]byte, blockSize), map[int]sum{}}, err
 }
 
 func (s *summer) sum(block []byte) (result sum) {
@@ -47,32 +50,57 @@ func (s *summer) sum(block []byte) (result sum) {
 	return result
 }
 
-// sumsOf reads a file of a listing. Unless visit is nil, it sees each block with its number and its sum.
-func (s *summer) sumsOf(ctx context.Context, l listing, name string, visit func(number int, block []byte, its sum) error) (sums []sum, err error) {
-	err = l.read(name, func(content *io.SectionReader) error {
-		for ctx.Err() == nil {
-			size, err := io.ReadFull(content, s.buffer)
-			if errors.Is(err, io.EOF) {
-				return nil
-			}
-			if err != nil && !errors.Is(err, io.ErrUnexpectedEOF) {
-				return err
-			}
-			number, its := len(sums), s.sum(s.buffer[:size])
-			sums = append(sums, its)
-			if visit == nil {
-				continue
-			}
-			if err := visit(number, s.buffer[:size], its); err != nil {
-				return err
-			}
-		}
-		return context.Cause(ctx)
-	})
-	if err != nil {
-		return nil, err
+// hole is what each block in a hole has. Nothing writes to it.
+var hole [blockSize]byte
+
+func (s *summer) sumOfZeros(size int) sum {
+	if _, isKnown := s.zeros[size]; !isKnown {
+		s.zeros[size] = s.sum(hole[:size])
 	}
-	return sums, nil
+	return s.zeros[size]
+}
+
+// readBlock reads no hole. The block is valid until the next call.
+func (s *summer) readBlock(from *treecopy.Holes, offset, size int64) (block []byte, its sum, err error) {
+	if size == blockSize && from.Has(offset, size) { // a small file is not worth the question
+		return hole[:], s.sumOfZeros(blockSize), nil
+	}
+	block = s.buffer[:size]
+	if _, err := from.File.ReadAt(block, offset); err != nil {
+		return nil, its, err
+	}
+	return block, s.sum(block), nil
+}
+
+// A visitor sees a block with its number and its sum.
+type visitor func(number int, block []byte, its sum) error
+
+// sumsOf reads a file of a listing. visit may be nil. After an error, it returns the sums that it has got.
+func (s *summer) sumsOf(ctx context.Context, l listing, name string, visit visitor) (sums []sum, err error) {
+	err = l.read(name, func(content *os.File, size int64) (err error) {
+		sums, err = s.sumsIn(ctx, content, size, visit)
+		return err
+	})
+	return sums, err
+}
+
+// sumsIn returns fewer sums for a file that has become shorter.
+func (s *summer) sumsIn(ctx context.Context, content *os.File, size int64, visit visitor) (sums []sum, err error) {
+	from := &treecopy.Holes{File: content}
+	for offset := int64(0); offset < size && ctx.Err() == nil; offset += blockSize {
+		block, its, err := s.readBlock(from, offset, min(blockSize, size-offset))
+		if errors.Is(err, io.EOF) {
+			break
+		}
+		if err == nil && visit != nil {
+			err = visit(len(sums), block, its)
+		}
+		if err != nil {
+			return sums, err
+		}
+		sums = append(sums, its)
+	}
+	return sums, context.Cause(ctx)
 }
 
 type extent struct {
@@ -100,8 +128,13 @@ func openBlocks(name string, index map[sum]extent) (*blockStore, error) {
 	return b, nil
 }
 
+func (b *blockStore) has(its sum) bool {
+	_, isThere := b.index[its]
+	return isThere
+}
+
 func (b *blockStore) add(block []byte, its sum) error {
-	if _, isThere := b.index[its]; isThere {
+	if b.has(its) {
 		return nil
 	}
 	if _, err := b.file.WriteAt(block, b.end); err != nil {

@@ -6,84 +6,139 @@ import (
 	"errors"
 	"io"
 	"os"
-	"path/filepath"
 	"syscall"
 
 	"golang.org/x/sys/unix"
+
+	"github.com/corebox-os/corebox/pkg/app/helper/internal/backup/frozen"
+	"github.com/corebox-os/corebox/pkg/app/helper/internal/backup/treecopy"
 )
 
 // This file writes the content of a staged file.
 
 // fill gives a staged file each block that it lacks and that the node has. It may create the file.
 func (s *stager) fill(ctx context.Context, f file) (isComplete bool, err error) {
-	if !f.hasSums() {
-		return false, nil
-	}
-	staged, err := os.OpenFile(filepath.Join(s.dir, stagedName(f)), os.O_RDWR|os.O_CREATE, 0o600)
+	staged, err := os.OpenFile(s.stagedPath(f), os.O_RDWR|os.O_CREATE, 0o600)
 	if err != nil {
 		return false, err
 	}
 	defer func() { _ = staged.Close() }() // the file system is synced later
-	if err := staged.Truncate(f.Size); err != nil {
+	info, err := staged.Stat()
+	if err == nil && info.Size() != f.Size {
+		err = staged.Truncate(f.Size)
+	}
+	if err != nil {
 		return false, err
 	}
-	if origin := s.origins[f.Name]; origin != "" {
-		err = s.now.read(origin, func(present *io.SectionReader) (err error) {
-			isComplete, err = s.fillBlocks(ctx, f, staged, present)
+	lacking, err := s.fillFromKept(ctx, f, staged)
+	if err != nil {
+		return false, err
+	}
+	if origin := s.originOf(f); origin != nil && len(lacking) > 0 {
+		err = s.now.read(origin.Name, func(present *os.File, _ int64) (err error) {
+			lacking, err = s.fillFrom(ctx, f, staged, present, lacking)
 			return err
 		})
-	} else {
-		isComplete, err = s.fillBlocks(ctx, f, staged, bytes.NewReader(nil))
 	}
-	if err != nil || !isComplete {
+	if err != nil && !frozen.IsChange(err) { // a change does no harm, because each block has had its sum
 		return false, err
+	}
+	if len(lacking) > 0 {
+		return false, nil
 	}
 	return true, allocate(staged, f)
 }
 
-// fillBlocks accepts no block without its sum, wherever it is from.
-func (s *stager) fillBlocks(ctx context.Context, f file, staged *os.File, present io.ReaderAt) (isComplete bool, err error) {
-	isComplete = true
-	buffer := make([]byte, min(blockSize, f.Size))
+// fillFromKept returns the numbers of the blocks that are still lacking.
+func (s *stager) fillFromKept(ctx context.Context, f file, staged *os.File) (lacking []int, err error) {
+	content := &treecopy.Holes{File: staged}
 	for number, wanted := range f.Sums {
 		if err := context.Cause(ctx); err != nil {
-			return false, err
+			return nil, err
 		}
-		offset := int64(number) * blockSize
-		block := buffer[:min(blockSize, f.Size-offset)]
-		has := func(from io.ReaderAt, at int64) bool {
-			size, _ := from.ReadAt(block, at) // the next source may have it
-			return size == len(block) && s.summer.sum(block) == wanted
+		offset, size := int64(number)*blockSize, f.sizeOfBlock(number)
+		_, its, err := s.summer.readBlock(content, offset, size)
+		if err != nil {
+			return nil, err
 		}
-		if has(staged, offset) {
+		if its == wanted {
 			continue
 		}
-		kept, isKept := s.blocks.index[wanted]
-		isFound := isKept && has(s.blocks.file, kept.Offset) || has(present, offset)
-		if !isFound {
-			isComplete = false
+		block := s.summer.buffer[:size]
+		if !s.readKept(block, wanted) {
+			lacking = append(lacking, number)
 			continue
 		}
 		if _, err := staged.WriteAt(block, offset); err != nil {
-			return false, err
+			return nil, err
 		}
 	}
-	return isComplete, nil
+	return lacking, nil
+}
+
+// readKept reports whether the node has kept a block, and has it undamaged.
+func (s *stager) readKept(block []byte, wanted sum) bool {
+	kept, isKept := s.blocks.index[wanted]
+	if !isKept {
+		return false
+	}
+	size, _ := s.blocks.file.ReadAt(block, kept.Offset) // another source may have it
+	return size == len(block) && s.summer.sum(block) == wanted
+}
+
+// fillFrom copies those of some blocks that a present file still has, and returns the others.
+func (s *stager) fillFrom(ctx context.Context, f file, staged, present *os.File, numbers []int) (lacking []int, err error) {
+	content := &treecopy.Holes{File: present}
+	for _, number := range numbers {
+		if err := context.Cause(ctx); err != nil {
+			return numbers, err
+		}
+		offset := int64(number) * blockSize
+		block, its, err := s.summer.readBlock(content, offset, f.sizeOfBlock(number))
+		if err != nil || its != f.Sums[number] { // the snapshot has it
+			lacking = append(lacking, number)
+			continue
+		}
+		if _, err := staged.WriteAt(block, offset); err != nil {
+			return numbers, err
+		}
+	}
+	return lacking, nil
 }
 
 // allocate gives a file that had no holes all its blocks, and turns the zeros of any other file into holes.
 func allocate(staged *os.File, f file) error {
 	var err error
-	switch {
-	case f.isSparse():
+	if f.isSparse() {
 		err = punchHoles(staged)
-	case f.Size > 0:
-		err = unix.Fallocate(int(staged.Fd()), 0, 0, f.Size)
+	} else {
+		err = fillHoles(staged, f.Size)
 	}
 	if errors.Is(err, unix.EOPNOTSUPP) {
 		return nil
 	}
 	return err
+}
+
+// fillHoles asks only for the holes, because XFS wants free space for all of a range.
+func fillHoles(file *os.File, size int64) error {
+	for end := int64(0); end < size; {
+		start, err := file.Seek(end, unix.SEEK_HOLE)
+		if err != nil || start >= size {
+			return err
+		}
+		end, err = file.Seek(start, unix.SEEK_DATA)
+		if errors.Is(err, unix.ENXIO) {
+			end, err = size, nil
+		}
+		if err != nil {
+			return err
+		}
+		if err := unix.Fallocate(int(file.Fd()), 0, start, end-start); err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
 func punchHoles(file *os.File) error {

@@ -25,14 +25,21 @@ type file struct {
 	First string
 	// Sums has the sum of each block. It is nil for a file that was never read. The snapshot then has all of it.
 	Sums []sum
-	// IsBusy says that the snapshot has the file with another content.
-	IsBusy bool
 }
 
 func (f *file) isDir() bool     { return f.Kind() == unix.S_IFDIR }
 func (f *file) isRegular() bool { return f.Kind() == unix.S_IFREG }
 func (f *file) isSparse() bool  { return f.Usage < f.Size }
 func (f *file) hasSums() bool   { return f.Sums != nil || f.Size == 0 }
+
+func (f *file) sizeOfBlock(number int) int64 { return min(blockSize, f.Size-int64(number)*blockSize) }
+
+// unsettled returns the file without the proof that its change time gives.
+func (f *file) unsettled() file {
+	other := *f
+	other.IsSettled = false
+	return other
+}
 
 // isUnchangedIn reports whether a later scan proves that nothing has written to a file. It leaves out the file system's
 // number, which a reboot may change.
@@ -110,9 +117,12 @@ func (l listing) close() {
 }
 
 // read fails AFTER the read if the file has changed since the scan.
-func (l listing) read(name string, read func(*io.SectionReader) error) error {
+func (l listing) read(name string, read func(content *os.File, size int64) error) error {
 	if l.base != "" {
 		name = l.base
 	}
-	return l.view.Read(name, read)
+	return l.view.Read(name, func(section *io.SectionReader) error {
+		content, _, size := section.Outer()
+		return read(content.(*os.File), size)
+	})
 }

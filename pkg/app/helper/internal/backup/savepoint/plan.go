@@ -2,6 +2,7 @@ package savepoint
 
 import (
 	"cmp"
+	"maps"
 	"path"
 	"slices"
 
@@ -46,8 +47,10 @@ func (f *file) firstName() string { return cmp.Or(f.First, f.Name) }
 
 // planChange takes the earlier and the present files. intact maps the first name of each earlier file that is no
 // directory to the first name of a present file with the same content, if there is one. No two have the same.
-func planChange(earlier, present []file, intact map[string]string) (c change) {
+// The kept names stay as they are.
+func planChange(earlier, present []file, intact map[string]string, kept map[string]bool) (c change) {
 	now, stays := byName(present), map[string]bool{}
+	maps.Copy(stays, kept)
 	if len(earlier) == 0 && len(present) > 0 && present[0].isDir() { // a new volume is only emptied
 		stays[top] = true
 	}
@@ -57,11 +60,12 @@ func planChange(earlier, present []file, intact map[string]string) (c change) {
 		there, first := now[f.Name], f.firstName()
 		isSameDir := there != nil && there.isDir() && f.isDir()
 		isSameFile := there != nil && !f.isDir() && there.firstName() == intact[first]
-		stays[f.Name] = isSameDir || isSameFile
+		stays[f.Name] = isSameDir || isSameFile || kept[f.Name]
 		if stays[f.Name] {
 			continue
 		}
 		if _, isKnown := arrivals[first]; !isKnown {
+			f.Sums = nil
 			arrivals[first] = len(c.Arriving)
 			c.Arriving = append(c.Arriving, arrival{File: f, Present: intact[first]})
 		}
@@ -81,6 +85,9 @@ func planChange(earlier, present []file, intact map[string]string) (c change) {
 		}
 	}
 	for _, f := range slices.Backward(earlier) {
+		if kept[f.Name] {
+			continue
+		}
 		if !stays[f.Name] || isTouched[f.Name] || !now[f.Name].HasAttributesOf(f.Inode) {
 			f.Sums = nil
 			c.Finishing = append(c.Finishing, f)

@@ -32,7 +32,7 @@ func TestWhatARollbackDoesToNames(t *testing.T) {
 		"a file is a directory":        {"./ a", "./ a/ a/b", "a", "a", "a ."},
 		"a directory is a file":        {"./ a d/", "./ d", "d", "d a", "d a ."},
 	} {
-		change := planChange(listed(c.earlier), listed(c.present), map[string]string{"intact": "intact"})
+		change := planChange(listed(c.earlier), listed(c.present), map[string]string{"intact": "intact"}, nil)
 		var arriving, finishing []string
 		for _, a := range change.Arriving {
 			arriving = append(arriving, a.Names...)
@@ -54,7 +54,6 @@ func TestOnlyAFileThatIsProvedUnchangedIsNotReadAgain(t *testing.T) {
 		isRead bool
 	}{
 		"no change":             {func(*file) {}, false},
-		"a busy file":           {func(f *file) { f.IsBusy = true }, false},
 		"not settled":           {func(f *file) { f.IsSettled = false }, true},
 		"another inode":         {func(f *file) { f.Number++ }, true},
 		"another ctime":         {func(f *file) { f.Changed++ }, true},

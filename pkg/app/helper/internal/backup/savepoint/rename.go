@@ -24,28 +24,54 @@ type renamer struct {
 	project, outerProject uint32
 }
 
-func (r rollback) carryOut(p phase, failpoint func() error) error {
+func (r rollback) withRenamer(use func(renamer) error) error {
 	root, err := os.OpenRoot(filepath.Dir(r.Path))
 	if err != nil {
 		return err
 	}
 	defer func() { _ = root.Close() }() // it is only a directory
-	n := renamer{rollback: r, root: root, failpoint: failpoint, outerProject: quota.ProjectOf(r.Staging)}
+	n := renamer{rollback: r, root: root, outerProject: quota.ProjectOf(r.Staging)}
 	n.project = n.outerProject
 	if info, err := os.Lstat(r.Path); err == nil && info.IsDir() {
 		n.project = quota.ProjectOf(r.Path)
 	}
+	return use(n)
+}
+
+// replace renames a staged file over a present one.
+func (r rollback) replace(f file, present string) error {
+	return r.withRenamer(func(n renamer) error { return n.arrive(arrival{File: f, Names: []string{present}}) })
+}
+
+// remove deletes some names of present files.
+func (r rollback) remove(names []string) error {
+	return r.withRenamer(func(n renamer) (err error) {
+		for _, name := range names {
+			err = errors.Join(err, n.root.Remove(n.at(n.Path, name)))
+		}
+		return err
+	})
+}
+
+func (r rollback) carryOut(p phase, failpoint func() error) error {
+	return r.withRenamer(func(n renamer) error {
+		n.failpoint = failpoint
+		return n.carryOutPhase(p)
+	})
+}
+
+func (n renamer) carryOutPhase(p phase) error {
 	switch p {
 	case linking:
-		return forEach(n, r.Change.Arriving, n.link)
+		return forEach(n, n.Change.Arriving, n.link)
 	case leaving:
-		return forEach(n, r.Change.Leaving, n.leave)
+		return forEach(n, n.Change.Leaving, n.leave)
 	case arriving:
-		if err := forEach(n, r.Change.Arriving, n.arrive); err != nil {
+		if err := forEach(n, n.Change.Arriving, n.arrive); err != nil {
 			return err
 		}
 		buffer := make([]byte, treecopy.XattrMax)
-		return forEach(n, r.Change.Finishing, func(f file) error {
+		return forEach(n, n.Change.Finishing, func(f file) error {
 			return n.inParent(f.Name, func(dir int, base string) error { return f.SetAttributes(dir, base, buffer) })
 		})
 	}

@@ -9,40 +9,20 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"github.com/corebox-os/corebox/pkg/app/helper/internal/backup/diskspace"
 	"github.com/corebox-os/corebox/pkg/app/helper/internal/backup/locate"
 	"github.com/corebox-os/corebox/pkg/app/helper/internal/backup/operation"
-	"github.com/corebox-os/corebox/pkg/base/size"
 )
 
-// This file holds on to the space for a rollback while the new version runs, whose migration may fill the disk.
+// This file holds on to some space for a rollback while the new version runs, whose migration may fill the disk.
 
 const (
 	// reservesFile names the directories that hold the space.
 	reservesFile = "reserves"
-	// margin is for the small files of a rollback, and for the start of the old version.
-	margin = 64 << 20
+	// margin lets a rollback begin, and the old version start. perFile is for the rollback's journal.
+	margin, perFile = 64 << 20, 512
 )
 
 type reserves []string
-
-// freeSpace includes what a file system keeps for root.
-func freeSpace(dir string) (int64, error) {
-	var system unix.Statfs_t
-	if err := unix.Statfs(dir, &system); err != nil {
-		return 0, fmt.Errorf("cannot tell the free space of %s: %w", dir, err)
-	}
-	return int64(system.Bfree) * system.Bsize, nil
-}
-
-// requireFree is for a rollback, which may take all of a disk, because the application is down until it ends.
-func requireFree(dir string, bytes int64) error {
-	free, err := freeSpace(dir)
-	if err != nil || bytes <= free {
-		return err
-	}
-	return fmt.Errorf("%w: the earlier files need %s, and their disk has %s; free some", diskspace.ErrNoSpace, size.Human(uint64(bytes)), size.Human(uint64(free)))
-}
 
 // reserve comes AFTER the stop, for which a service such as Redis needs the same space.
 func (s *Savepoint) reserve(places []place) error {
@@ -50,21 +30,21 @@ func (s *Savepoint) reserve(places []place) error {
 		return err
 	}
 	var dirs reserves
-	bytes, dirOf := map[string]int64{}, map[uint64]string{}
-	add := func(path, workDir string, more int64) {
-		var info unix.Stat_t
-		if unix.Stat(path, &info) != nil { // a new place has nothing to go back to
+	bytes, dirOf := map[string]int64{}, map[diskID]string{}
+	add := func(path string, more int64) {
+		id, err := diskOf(path)
+		if err != nil { // a new place has nothing to go back to
 			return
 		}
-		if dirOf[info.Dev] == "" {
-			dirOf[info.Dev] = stagingIn(workDir)
-			dirs = append(dirs, dirOf[info.Dev])
+		if dirOf[id] == "" {
+			dirOf[id] = stagingIn(outside(path, id))
+			dirs = append(dirs, dirOf[id])
 		}
-		bytes[dirOf[info.Dev]] += more
+		bytes[dirOf[id]] += more
 	}
-	add(s.path(""), s.path(""), 0)
 	for _, p := range places {
-		add(p.Path, locate.RoomFor(p.Path), p.Reserve)
+		add(s.path(manifestFile), perFile*int64(len(p.Files)))
+		add(p.Path, 0)
 	}
 	if err := store(s.path(reservesFile), &dirs); err != nil {
 		return err
@@ -75,6 +55,14 @@ func (s *Savepoint) reserve(places []place) error {
 		}
 	}
 	return nil
+}
+
+// outside returns a directory on the disk of a path, which its service sees only if there is no other.
+func outside(path string, id diskID) string {
+	if above, err := diskOf(filepath.Dir(path)); err == nil && above == id {
+		return filepath.Dir(path)
+	}
+	return locate.RoomFor(path)
 }
 
 func hold(dir string, bytes int64) error {
@@ -89,7 +77,7 @@ func hold(dir string, bytes int64) error {
 	if err != nil {
 		return err
 	}
-	bytes += min(margin, max(free-bytes, 0)/2)
+	bytes = min(bytes+margin, free.bytes/2)
 	_ = unix.Fallocate(int(file.Fd()), 0, 0, bytes) // a file system may be unable to, and the upgrade then runs without
 	return file.Close()
 }

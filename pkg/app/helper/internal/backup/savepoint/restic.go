@@ -3,8 +3,10 @@ package savepoint
 import (
 	"context"
 	"errors"
+	"io"
 	"path"
 	"path/filepath"
+	"slices"
 	"strings"
 	"time"
 	"unicode"
@@ -13,7 +15,9 @@ import (
 
 	"github.com/corebox-os/corebox/pkg/app/helper/internal/backup/operation"
 	"github.com/corebox-os/corebox/pkg/app/helper/internal/backup/repository"
+	"github.com/corebox-os/corebox/pkg/app/restic"
 	"github.com/corebox-os/corebox/pkg/app/transfer"
+	"github.com/corebox-os/corebox/pkg/model/entrance"
 	"github.com/corebox-os/corebox/pkg/model/project"
 )
 
@@ -32,26 +36,64 @@ type resticClient struct{ op *operation.Operation }
 
 func (c resticClient) download(ctx context.Context, from source, names []string, to string) error {
 	const target = "/restore"
+	mounts := []mount.Mount{operation.Bind(filepath.Dir(to), path.Join(target, path.Dir(from.Path)), false)}
+	return c.use(ctx, from, func(ctx context.Context, r *repository.Repository) error {
+		return restore(c.op.Local.Group, from, names, target, func(args []string) error {
+			return r.Run(ctx, repository.Run{Args: args, Mounts: mounts})
+		})
+	})
+}
+
+func (c resticClient) dump(ctx context.Context, from source, name string, read func(io.Reader) error) error {
+	return c.use(ctx, from, func(ctx context.Context, r *repository.Repository) error {
+		return r.ReadFrom(ctx, "latest", path.Join(from.Path, name), read, from.selection(c.op.Local.Group)...)
+	})
+}
+
+// use tells the status why restic makes no progress. It gives up the first time, because a deploy is waiting for the result.
+// The node's next attempts wait for as long as restic does.
+func (c resticClient) use(ctx context.Context, from source, work func(context.Context, *repository.Repository) error) error {
+	ctx, giveUp := context.WithCancelCause(ctx)
+	defer giveUp(nil)
 	service := project.Service{Name: from.Service, Images: []project.Image{from.Image}, Hidden: from.Hidden}
 	r := &repository.Repository{Op: c.op, Settings: &from.Settings, Service: service, IsOfTurn: true}
-	mounts := []mount.Mount{operation.Bind(filepath.Dir(to), path.Join(target, path.Dir(from.Path)), false)}
-	args := restoreArgs(c.op.Local.Group, from, names, target)
-	err := r.Run(ctx, repository.Run{Args: append(args, "--sparse"), Mounts: mounts})
-	if err != nil && strings.Contains(err.Error(), "unknown flag: --sparse") { // before version 0.15
-		err = r.Run(ctx, repository.Run{Args: args, Mounts: mounts})
+	isFirst := entrance.WhyStuck(c.op.Local) == ""
+	r.OnIdle = func(cause string) {
+		if cause != "" {
+			cause = "the destination of the backups is unreachable: " + r.Redact(cause)
+		}
+		if err := entrance.SetStuck(c.op.Local, cause); err != nil {
+			c.op.Notef("%v", err)
+		}
+		if cause != "" && isFirst {
+			giveUp(errors.New(cause))
+		}
 	}
-	if err != nil {
-		return errors.New(r.Redact(err.Error()))
+	if err := work(ctx, r); err != nil {
+		return operation.OrCause(ctx, errors.New(r.Redact(err.Error())))
 	}
 	return nil
 }
 
-func restoreArgs(group string, from source, names []string, target string) []string {
-	args := []string{"restore", "latest", "--host", group, "--tag", from.Service + "," + transfer.PointTag + from.Point, "--no-lock", "--target", target}
+// selection returns the options with which the source's snapshot is the latest.
+func (from source) selection(group string) []string {
+	return []string{"--host", group, "--tag", from.Service + "," + transfer.PointTag + from.Point}
+}
+
+// restore takes a function that runs restic. A version before 0.17 also downloads the files that have placeholders, and
+// one before 0.15 writes no holes.
+func restore(group string, from source, names []string, target string, run func(args []string) error) (err error) {
+	args := slices.Concat([]string{"restore", "latest", "--no-lock", "--target", target}, from.selection(group))
 	for _, name := range names {
 		args = append(args, "--include", patternFor(path.Join(from.Path, name)))
 	}
-	return args
+	for _, options := range [][]string{{"--sparse", "--overwrite=if-newer"}, {"--sparse"}, nil} {
+		err = run(slices.Concat(args, options))
+		if !restic.IsUnknownFlag(err) {
+			break
+		}
+	}
+	return err
 }
 
 // patternFor has a wildcard for all that restic or the engine's API would not take literally. It may match other names too.

@@ -15,12 +15,14 @@ import (
 	"encoding/gob"
 	"errors"
 	"fmt"
+	"io"
 	"io/fs"
 	"os"
 	"path/filepath"
 	"strings"
 
 	"github.com/corebox-os/corebox/pkg/app/helper/internal/backup/operation"
+	"github.com/corebox-os/corebox/pkg/app/helper/internal/backup/writers"
 	"github.com/corebox-os/corebox/pkg/base/atomicfile"
 	"github.com/corebox-os/corebox/pkg/model/project"
 )
@@ -35,20 +37,43 @@ const (
 
 // A Savepoint belongs to one group, which has at most one.
 type Savepoint struct {
-	local project.Local
-	// download writes some names of a source's place to the same names below a path, where it may find a part of their content.
-	download func(ctx context.Context, from source, names []string, to string) error
+	local     project.Local
+	snapshots snapshots
+	observer  observer
+	notef     func(format string, args ...any)
+	// untilRestore does some work, and ends it when a restore of the group begins.
+	untilRestore func(context.Context, func(context.Context) error) error
 	// boot is the ID of the kernel's present boot.
 	boot string
 	// failpoint is called before each change that a rollback makes. Tests interrupt it there.
 	failpoint func() error
 }
 
+// snapshots reads the place of a source from its snapshot. Names are relative to the place.
+type snapshots interface {
+	// download writes some names to the same names below a path. It may find a part of a file's content there, and need not
+	// replace a newer file.
+	download(ctx context.Context, from source, names []string, to string) error
+	// dump passes on a file, or a directory as a tar archive with the snapshot's paths.
+	dump(ctx context.Context, from source, name string, read func(io.Reader) error) error
+}
+
+// An observer is a writers.Observer.
+type observer interface {
+	Start(ctx context.Context, paths []string) error
+	Reset() error
+	Log() (writers.Log, error)
+	Stop() error
+}
+
 // Of returns the savepoint of a group, whether it exists or not.
 func Of(n operation.Node, l project.Local, notef func(format string, args ...any)) *Savepoint {
 	boot, _ := os.ReadFile("/proc/sys/kernel/random/boot_id") // without it, each boot counts as another
-	client := resticClient{&operation.Operation{Node: n, Local: l, Notef: notef}}
-	return &Savepoint{local: l, download: client.download, boot: strings.TrimSpace(string(boot)), failpoint: func() error { return nil }}
+	op := &operation.Operation{Node: n, Local: l, Notef: notef}
+	return &Savepoint{
+		local: l, snapshots: resticClient{op}, observer: writers.Observer{Local: l}, notef: notef, untilRestore: op.UntilRestore,
+		boot: strings.TrimSpace(string(boot)), failpoint: func() error { return nil },
+	}
 }
 
 // A manifest is all that a savepoint knows.
@@ -61,11 +86,12 @@ type manifest struct {
 
 // A place is a directory or a single file.
 type place struct {
-	Path    string
-	Key     key
-	Source  source // the zero value if it has no baseline
-	Files   []file // none if it did not exist
-	Reserve int64  // see reserveFor
+	Path   string
+	Key    key
+	Source source // the zero value if it has no baseline
+	Files  []file // none if it did not exist
+	// IsShared says that it is a path of the node, to which others than the application may write.
+	IsShared bool
 }
 
 func (s *Savepoint) path(name string) string { return s.local.Path(savepointDir, name) }
@@ -84,10 +110,10 @@ func (s *Savepoint) clear() error {
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return err
 	}
-	if j.Phase > preparing && j.Phase < done {
+	if j.isHalfway() {
 		return errors.New("an earlier upgrade has not finished putting the data back")
 	}
-	if err := errors.Join(j.removeStaging(), s.FreeReserves()); err != nil {
+	if err := errors.Join(j.removeStaging(), s.FreeReserves(), s.observer.Stop()); err != nil {
 		return err
 	}
 	// Without its journal, a manifest could be rolled back to for a second time.

@@ -7,6 +7,7 @@ import (
 	"net"
 	"os"
 	"path/filepath"
+	"runtime"
 	"testing"
 	"time"
 
@@ -14,6 +15,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/corebox-os/corebox/pkg/app/helper/internal/backup/frozen"
+	"github.com/corebox-os/corebox/pkg/app/helper/internal/reconcile/observe"
 	"github.com/corebox-os/corebox/pkg/app/helper/internal/reconcile/spec"
 )
 
@@ -95,7 +97,7 @@ func TestWriteWhoseChangeTimeThePowerCutHasLost(t *testing.T) {
 	require.NoError(t, store(s.path(manifestFile), &m))
 
 	s.boot = "second"
-	_, err := s.rollBack(t.Context())
+	_, err := s.RollBack(t.Context(), nil)
 	require.NoError(t, err)
 	require.Equal(t, earlier, stateOf(t, data))
 }
@@ -108,7 +110,7 @@ func TestWrongSnapshotReplacesNothing(t *testing.T) {
 			w.write(data+"/db", 0, []byte("migrated"))
 			failed := stateOf(t, data)
 			require.NoError(t, os.Truncate(w.dir+"/snapshot-p1/db", 5))
-			_, err := w.savepoint().rollBack(t.Context())
+			_, err := w.savepoint().RollBack(t.Context(), nil)
 			require.ErrorContains(t, err, "the snapshot has another")
 			require.Equal(t, failed, stateOf(t, data))
 		})
@@ -156,11 +158,13 @@ func TestHalfDoneRollbackIsNotGivenUp(t *testing.T) {
 	w.write(data+"/rows", 0, []byte("new"))
 	s := w.savepoint()
 	s.failpoint = func() error {
-		_, err := os.Stat(data + "/rows")
-		return err
+		if !observe.Exists(data + "/rows") {
+			return errDown
+		}
+		return nil
 	}
-	_, err := s.rollBack(t.Context())
-	require.ErrorIs(t, err, os.ErrNotExist)
+	_, err := s.RollBack(t.Context(), nil)
+	require.ErrorIs(t, err, errDown)
 	require.ErrorContains(t, w.savepoint().Discard(), "has not finished")
 	require.ErrorContains(t, w.savepoint().Prepare(t.Context(), w.places), "has not finished")
 	w.rollBack()
@@ -199,26 +203,79 @@ func TestCancelledPrepareLeavesNothing(t *testing.T) {
 	require.NoDirExists(t, w.savepoint().path(""))
 }
 
-func TestBatches(t *testing.T) {
-	var all []file
-	add := func(dir string, count int, bytes int64) []file {
-		for i := range count {
-			f := file{Entry: frozen.Entry{Name: fmt.Sprint(dir, "/", i), Usage: bytes}}
-			f.Mode = unix.S_IFREG
-			all = append(all, f)
+func TestResticGetsFewNames(t *testing.T) {
+	many := func(format string) (names string) {
+		for i := range maxNames + 1 {
+			names += fmt.Sprintf(" "+format, i)
 		}
-		return all[len(all)-count:]
+		return names
 	}
-	small, films := add("small", 2000, 100), add("films", 60, batchBytes/20+1)
-	sizes := func(wanted []file) (counts [][2]int) {
-		for _, b := range batchesOf(wanted, all, batchBytes) {
-			counts = append(counts, [2]int{len(b.names), len(b.files)})
-		}
-		return counts
+	for names, want := range map[string][]string{
+		".":                      {"."},
+		"db a/b/c":               {"a/b/c", "db"},
+		"db" + many("a/b/%d"):    {"a/b", "db"},
+		"db" + many("a/%d/file"): {"a", "db"},
+		many("%d"):               {"."},
+	} {
+		require.Equal(t, want, cover(listed(names)))
 	}
-	require.Equal(t, [][2]int{{1, 1500}}, sizes(small[:1500]))
-	require.Equal(t, [][2]int{{500, 500}, {100, 100}}, sizes(small[:600]))
-	require.Equal(t, [][2]int{{20, 20}, {20, 20}, {20, 20}}, sizes(films))
+}
+
+func TestHolesAreNotRead(t *testing.T) {
+	w := newWorld(t)
+	data := w.place()
+	w.write(data+"/image", 8<<30, []byte("old"))
+	w.write(data+"/image", 4<<30, noise(1, 4096))
+	readBytes := func() (bytes int64) {
+		counters, err := os.ReadFile("/proc/thread-self/io")
+		require.NoError(t, err)
+		_, err = fmt.Sscanf(string(counters), "rchar: %d", &bytes)
+		require.NoError(t, err)
+		return bytes
+	}
+	runtime.LockOSThread()
+	defer runtime.UnlockOSThread()
+	before := readBytes()
+	w.seal()
+	w.write(data+"/image", 8<<30, []byte("new"))
+	w.write(data+"/image", 1<<30, []byte("new"))
+	w.rollBack()
+	require.Less(t, readBytes()-before, int64(32<<20))
+
+	image, err := os.Open(data + "/image")
+	require.NoError(t, err)
+	defer func() { _ = image.Close() }()
+	for offset, want := range map[int64][]byte{1 << 30: {0, 0, 0}, 4 << 30: noise(1, 4096), 8 << 30: []byte("old")} {
+		got := make([]byte, len(want))
+		_, err := image.ReadAt(got, offset)
+		require.NoError(t, err)
+		require.Equal(t, want, got)
+	}
+}
+
+func TestWhatARestoreReplacesIsLeftAlone(t *testing.T) {
+	w, data := newShop(t, time.Minute)
+	other := w.place()
+	w.write(other+"/rows", 0, []byte("old"))
+	w.seal()
+	earlier := w.states()
+	w.write(data+"/db", 0, []byte("migrated"))
+	w.write(other+"/rows", 0, []byte("new"))
+	w.write(other+"/new/staged/rows", 0, []byte("restored"))
+	failed := stateOf(t, data)
+	w.isDown = true
+	_, err := w.savepoint().RollBack(t.Context(), nil)
+	require.ErrorIs(t, err, errDown)
+
+	_, err = w.savepoint().RollBack(t.Context(), []string{data, other + "/new/staged"})
+	require.NoError(t, err)
+	require.Equal(t, failed, stateOf(t, data))
+	require.Equal(t, earlier[1]["rows"], stateOf(t, other)["rows"])
+	require.FileExists(t, other+"/new/staged/rows")
+
+	w.isDown = false // and the power has gone before the restore has replaced anything
+	w.rollBack()
+	require.Equal(t, earlier, w.states())
 }
 
 func TestPatterns(t *testing.T) {

@@ -5,7 +5,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"io"
 	"os"
 	"path/filepath"
 	"slices"
@@ -14,6 +13,7 @@ import (
 	"github.com/corebox-os/corebox/pkg/app/helper/internal/backup/frozen"
 	"github.com/corebox-os/corebox/pkg/app/helper/internal/backup/locate"
 	"github.com/corebox-os/corebox/pkg/app/helper/internal/backup/treecopy"
+	"github.com/corebox-os/corebox/pkg/app/helper/internal/reconcile/observe"
 	"github.com/corebox-os/corebox/pkg/app/helper/internal/reconcile/spec"
 	"github.com/corebox-os/corebox/pkg/base/atomicfile"
 )
@@ -24,7 +24,7 @@ import (
 const largeFile = 32 << 20
 
 // Prepare begins a new savepoint while the services run. The places may overlap, and need not exist. It changes no data.
-// Its error is diskspace.ErrNoSpace if the savepoint does not fit, or if a rollback of the busy files would not.
+// Its error is diskspace.ErrNoSpace if the savepoint does not fit.
 func (s *Savepoint) Prepare(ctx context.Context, places []spec.Place) error {
 	if err := s.clear(); err != nil {
 		return err
@@ -33,16 +33,37 @@ func (s *Savepoint) Prepare(ctx context.Context, places []spec.Place) error {
 		return err
 	}
 	m := manifest{Boot: s.boot}
+	var shared []string
 	for _, path := range outermost(places) {
-		m.Places = append(m.Places, place{Path: path, Source: loadSource(s.local, path)})
+		isShared := slices.ContainsFunc(places, func(p spec.Place) bool { return p.Path == path && isOfNode(p) })
+		m.Places = append(m.Places, place{Path: path, Source: loadSource(s.local, path), IsShared: isShared})
+		if isShared {
+			shared = append(shared, path)
+		}
 	}
 	if err := s.pass(ctx, &m); err != nil {
 		return errors.Join(err, s.clear())
 	}
+	if len(shared) > 0 {
+		s.warnUnobserved(s.observer.Start(ctx, shared))
+	}
 	return atomicfile.SyncDir(s.local.Path())
 }
 
-// Seal completes the savepoint while NOTHING writes to its places. It needs no network. It must not be repeated once
+// isOfNode reports whether a place is a path that its owner has chosen on the node, directly or as the device of a volume.
+func isOfNode(p spec.Place) bool {
+	isBound := p.Volume == "" || observe.RealPath(filepath.Join(p.Source, p.Subpath)) != p.Path
+	return p.Source != "" && p.Shipped == "" && isBound && observe.Exists(p.Path)
+}
+
+// warnUnobserved takes an error that must not fail an upgrade, or nil.
+func (s *Savepoint) warnUnobserved(err error) {
+	if err != nil {
+		s.notef("cannot observe who writes to the application's directories: %v", err)
+	}
+}
+
+// Seal completes the savepoint while NO container of the application writes to its places. It needs no network. It must not be repeated once
 // the new version may have started.
 func (s *Savepoint) Seal(ctx context.Context) error {
 	var m manifest
@@ -50,6 +71,9 @@ func (s *Savepoint) Seal(ctx context.Context) error {
 		return fmt.Errorf("cannot keep the data: %w", err)
 	}
 	m.IsSealed = true
+	if slices.ContainsFunc(m.Places, func(p place) bool { return p.IsShared }) {
+		s.warnUnobserved(s.observer.Reset())
+	}
 	if err := s.pass(ctx, &m); err != nil {
 		return err
 	}
@@ -81,7 +105,6 @@ func (s *Savepoint) pass(ctx context.Context, m *manifest) error {
 		return err
 	}
 	defer blocks.close()
-	needed := map[string]int64{}
 	for i := range m.Places {
 		p := &m.Places[i]
 		k := keeper{place: p, blocks: blocks, isInUse: !m.IsSealed}
@@ -91,12 +114,6 @@ func (s *Savepoint) pass(ctx context.Context, m *manifest) error {
 		if err != nil {
 			return fmt.Errorf("cannot keep what has changed in %s since its backup: %w", p.Path, err)
 		}
-		if k.isInUse && p.Reserve > 0 {
-			needed[p.Path] = p.Reserve
-		}
-	}
-	if err := diskspace.Require(needed); err != nil {
-		return fmt.Errorf("a failed upgrade could not go back, which puts the earlier files beside the changed ones: %w", err)
 	}
 	if err := blocks.file.Sync(); err != nil {
 		return err
@@ -125,7 +142,7 @@ func (k *keeper) keep(ctx context.Context, base baseline) (err error) {
 	if err != nil {
 		return err
 	}
-	k.now, err = scan(ctx, k.place.Path, k.isInUse)
+	k.now, err = scan(ctx, k.place.Path, k.isInUse || k.place.IsShared)
 	if err != nil {
 		return err
 	}
@@ -140,7 +157,7 @@ func (k *keeper) keep(ctx context.Context, base baseline) (err error) {
 	}
 	for _, f := range unread {
 		err := k.keepBlocks(ctx, f, saved[f.Name])
-		if frozen.IsChange(err) && k.isInUse { // the blocks stay, so that the last pass has less to write
+		if frozen.IsChange(err) && (k.isInUse || k.place.IsShared) { // the blocks stay, so that the last pass has less to write
 			f.IsSettled = false
 			continue
 		}
@@ -149,10 +166,21 @@ func (k *keeper) keep(ctx context.Context, base baseline) (err error) {
 		}
 	}
 	k.place.Files = k.now.files
-	if k.isInUse {
-		k.place.Reserve = reserveFor(k.now)
+	if !k.isInUse {
+		k.place.Files = withoutTruncated(k.now.files, unread)
 	}
 	return nil
+}
+
+// withoutTruncated leaves out the files that others have deleted or cut short while they were read, with their further names.
+func withoutTruncated(files []file, read []*file) []file {
+	isTruncated := map[string]bool{}
+	for _, f := range read {
+		if int64(len(f.Sums))*blockSize < f.Size {
+			isTruncated[f.Name] = true
+		}
+	}
+	return slices.DeleteFunc(files, func(f file) bool { return isTruncated[f.firstName()] })
 }
 
 // inherit completes the files that are unchanged since the pass before, or since the baseline. It returns the other
@@ -163,7 +191,7 @@ func inherit(files []file, before, saved map[string]*file) (unread []*file) {
 		switch had := before[f.Name]; {
 		case !f.isRegular() || f.First != "":
 		case had.isUnchangedIn(f) && had.First == "":
-			f.Sums, f.IsSettled, f.IsBusy = had.Sums, true, had.IsBusy
+			f.Sums, f.IsSettled = had.Sums, true
 		case saved[f.Name].isUnchangedIn(f):
 			f.Sums, f.IsSettled = saved[f.Name].Sums, true
 		default:
@@ -193,7 +221,6 @@ func (k *keeper) keepBlocks(ctx context.Context, f, saved *file) (err error) {
 		if saved != nil && number < len(saved.Sums) && saved.Sums[number] == its {
 			return nil
 		}
-		f.IsBusy = saved != nil
 		return k.blocks.add(block, its)
 	})
 	return err
@@ -205,7 +232,7 @@ func checkRenamable(path string, files []file) error {
 		name := filepath.Join(path, f.Name)
 		mayBeMounted := f.isDir() != (f.Name == top) // an inner directory, or a single file
 		if f.FileSystem != files[0].FileSystem || mayBeMounted && treecopy.IsMountPoint(name) {
-			return fmt.Errorf("%s is a mount point, whose files could not be put back; mount that elsewhere on the node", name)
+			return fmt.Errorf("%s is a mount point or a subvolume, whose files could not be put back; move it out of that directory, and give the service a mount for it", name)
 		}
 	}
 	info, err := os.Lstat(locate.RoomFor(path))
@@ -213,21 +240,6 @@ func checkRenamable(path string, files []file) error {
 		return fmt.Errorf("%s is no directory; remove it", locate.RoomFor(path))
 	}
 	return nil
-}
-
-// reserveFor returns the space that a rollback is likely to need: for the files that the application has just written
-// to, and for the largest other file of a database.
-func reserveFor(l listing) int64 {
-	var busy, largest int64
-	for _, f := range l.files {
-		switch {
-		case f.IsBusy:
-			busy += f.Usage
-		case f.Usage > largest && isLargeDatabase(l, &f):
-			largest = f.Usage
-		}
-	}
-	return busy + largest
 }
 
 // isLargeDatabase guesses whether a stop or a migration will write to a large file. A new one shows that only in its header.
@@ -239,8 +251,8 @@ func isLargeDatabase(l listing, f *file) bool {
 		return true
 	}
 	header := make([]byte, 16)
-	_ = l.read(f.Name, func(content *io.SectionReader) error { // a change meanwhile does not matter
-		_, err := io.ReadFull(content, header)
+	_ = l.read(f.Name, func(content *os.File, _ int64) error { // a change meanwhile does not matter
+		_, err := content.ReadAt(header, 0)
 		return err
 	})
 	return slices.ContainsFunc([]string{"SQLite format 3\x00", "REDIS", "VALKEY"}, func(magic string) bool { return bytes.HasPrefix(header, []byte(magic)) })

@@ -1,67 +1,92 @@
 package savepoint
 
 import (
-	"bytes"
 	"context"
 	"errors"
 	"fmt"
-	"io"
-	"maps"
-	"os"
 	"path/filepath"
-	"slices"
 
 	"github.com/corebox-os/corebox/pkg/app/helper/internal/backup/frozen"
 )
 
-// This file finds the files that the failed version has changed, and builds their earlier content beside the place.
-// It changes nothing in the place.
+// This file finds the files that the failed version has changed. It changes nothing.
 
-// batchBytes bounds what is downloaded before it is compared, so that files which turn out to be intact need no space.
-const batchBytes = 1 << 30
-
-// A stager works on one place.
+// A stager builds the earlier files of one place in its staging directory, with one file for each inode that arrives.
 type stager struct {
 	*Savepoint
-	place  place
+	place  *place
+	plan   *rollback // in the journal
 	blocks *blockStore
 	// hasRebooted says that a power cut may have kept a write, and lost its change time.
 	hasRebooted bool
-	dir         string // which gets a file for each inode that arrives: see stagedName
+	except      []string // see RollBack
 
 	summer  *summer
 	now     listing
+	authors authorship
 	present map[string]*file
-	intact  map[string]string // see planChange
-	taken   map[string]bool   // the values of intact
-	origins map[string]string // the present file that each earlier file has probably become
+	links   map[string][]string // the further names of each present file, by its first
+	intact  map[string]string   // see planChange
+	taken   map[string]bool     // the values of intact
+	origins map[string]string   // the present file that each earlier file has probably become
+	deleted map[string]bool     // the present files that were given up for their space
 }
 
 func stagedName(f file) string { return fileNameOf(f.firstName()) }
 
-func (s *stager) stage(ctx context.Context) (c change, err error) {
+func (s *stager) stagedPath(f file) string { return filepath.Join(s.plan.Staging, stagedName(f)) }
+
+// look lists the place, and THEN asks who has changed it. The caller closes s.now.
+func (s *stager) look(ctx context.Context) (err error) {
+	s.now.close()
+	s.now, err = scan(ctx, s.place.Path, s.place.IsShared)
+	if err != nil {
+		return err
+	}
+	log := s.authors.log
+	if s.place.IsShared {
+		log, err = s.observer.Log()
+		if err != nil {
+			s.notef("cannot tell who has written to %s: %v", s.place.Path, err)
+		}
+	}
+	s.authors = findAuthors(s.place, s.now.files, log, s.except)
+	return nil
+}
+
+// begin returns the regular files that have to be built.
+func (s *stager) begin(ctx context.Context) (changed []file, err error) {
 	s.summer, err = newSummer(s.place.Key)
 	if err != nil {
-		return c, err
+		return nil, err
 	}
-	s.now, err = scan(ctx, s.place.Path, false)
-	if err != nil {
-		return c, err
+	if err := s.look(ctx); err != nil {
+		return nil, err
 	}
-	defer s.now.close()
-	changed, err := s.compare(ctx)
-	if err != nil {
-		return c, err
+	s.present, s.links = byName(s.now.files), map[string][]string{}
+	s.intact, s.taken, s.origins, s.deleted = map[string]string{}, map[string]bool{}, map[string]string{}, map[string]bool{}
+	for _, f := range s.now.files {
+		if f.First != "" {
+			s.links[f.First] = append(s.links[f.First], f.Name)
+		}
 	}
-	if err := s.build(ctx, changed); err != nil {
-		return c, err
+	return s.compare(ctx)
+}
+
+// finish plans the renames, AFTER all files are built. Others may have written during a long download.
+func (s *stager) finish(ctx context.Context, named *foreign) error {
+	if s.place.IsShared || len(s.deleted) > 0 {
+		if err := s.look(ctx); err != nil {
+			return err
+		}
 	}
-	return planChange(s.place.Files, s.now.files, s.intact), nil
+	s.plan.Change = planChange(s.place.Files, s.now.files, s.intact, s.authors.kept)
+	s.authors.addTo(named, s.plan.Change)
+	return nil
 }
 
 // compare fills intact, and returns the regular files that have changed, or may have.
 func (s *stager) compare(ctx context.Context) (changed []file, err error) {
-	s.present, s.intact, s.taken, s.origins = byName(s.now.files), map[string]string{}, map[string]bool{}, map[string]string{}
 	byNumber := map[uint64]*file{}
 	if frozen.Suits(s.place.Path) {
 		for i, f := range s.now.files {
@@ -70,8 +95,14 @@ func (s *stager) compare(ctx context.Context) (changed []file, err error) {
 			}
 		}
 	}
+	isNeeded := map[string]bool{}
 	for _, f := range s.place.Files {
-		if f.isDir() || f.First != "" {
+		if !f.isDir() && !s.authors.kept[f.Name] {
+			isNeeded[f.firstName()] = true
+		}
+	}
+	for _, f := range s.place.Files {
+		if !isNeeded[f.Name] {
 			continue
 		}
 		there := s.present[f.Name]
@@ -97,9 +128,20 @@ func (s *stager) compare(ctx context.Context) (changed []file, err error) {
 
 func (s *stager) take(f file, present string) { s.intact[f.Name], s.taken[present] = present, true }
 
+// originOf returns the present file that an earlier file has probably become, or nil.
+func (s *stager) originOf(f file) *file {
+	if s.deleted[s.origins[f.Name]] {
+		return nil
+	}
+	return s.present[s.origins[f.Name]]
+}
+
 // mayBe reports whether a present file can serve as an earlier one if their content is equal. there may be nil.
 func (s *stager) mayBe(there *file, f file) bool {
-	return there != nil && !s.taken[there.firstName()] && there.Kind() == f.Kind() && there.Size == f.Size && there.isSparse() == f.isSparse()
+	if there == nil || s.taken[there.firstName()] || s.authors.kept[there.firstName()] {
+		return false
+	}
+	return there.Kind() == f.Kind() && there.Size == f.Size && there.isSparse() == f.isSparse()
 }
 
 // hasContentOf is false in doubt.
@@ -121,194 +163,8 @@ func (s *stager) hasContentOf(ctx context.Context, there *file, f file) (bool, e
 		}
 		return nil
 	})
-	if errors.Is(err, errDiffers) {
+	if errors.Is(err, errDiffers) || frozen.IsChange(err) {
 		return false, nil
 	}
 	return err == nil, err
-}
-
-// build asks the destination only for the files of which the node lacks some block.
-func (s *stager) build(ctx context.Context, changed []file) error {
-	var needed int64
-	for _, f := range changed {
-		if f.hasSums() || !s.mayBe(s.present[s.origins[f.Name]], f) {
-			needed += f.Usage
-		}
-	}
-	if err := requireFree(s.dir, needed); err != nil {
-		return err
-	}
-	var lacking []file
-	for _, f := range changed {
-		isComplete, err := s.fill(ctx, f)
-		if err != nil {
-			return fmt.Errorf("cannot rebuild %q: %w", f.Name, err)
-		}
-		if !isComplete {
-			lacking = append(lacking, f)
-		}
-	}
-	if len(lacking) == 0 {
-		return nil
-	}
-	free, err := freeSpace(s.dir)
-	if err != nil {
-		return err
-	}
-	for _, b := range batchesOf(lacking, s.place.Files, min(batchBytes, free/4)) {
-		if err := s.fetch(ctx, b); err != nil {
-			return err
-		}
-	}
-	return nil
-}
-
-// fetch gives restic what the node has of each file, so that it downloads only the rest.
-func (s *stager) fetch(ctx context.Context, b batch) error {
-	if s.place.Source.Point == "" {
-		return fmt.Errorf("the kept blocks of %q are damaged", b.files[0].Name)
-	}
-	dir, err := os.MkdirTemp(s.dir, "download") // restic may have outlived an earlier attempt
-	if err != nil {
-		return err
-	}
-	to := filepath.Join(dir, filepath.Base(s.place.Source.Path))
-	for _, f := range b.files {
-		if !f.hasSums() || f.isSparse() { // restic would fill the holes of a file that exists
-			continue
-		}
-		if err := os.MkdirAll(filepath.Dir(filepath.Join(to, f.Name)), 0o700); err != nil {
-			return err
-		}
-		if err := os.Rename(filepath.Join(s.dir, stagedName(f)), filepath.Join(to, f.Name)); err != nil {
-			return err
-		}
-	}
-	if err := s.download(ctx, s.place.Source, b.names, to); err != nil {
-		return fmt.Errorf("cannot download the earlier files from the backup: %w", err)
-	}
-	for _, f := range b.files {
-		if err := s.accept(ctx, f, filepath.Join(to, f.Name)); err != nil {
-			return fmt.Errorf("cannot rebuild %q from the backup: %w", f.Name, err)
-		}
-	}
-	return os.RemoveAll(dir)
-}
-
-// accept checks and completes a file that restic has written.
-func (s *stager) accept(ctx context.Context, f file, downloaded string) error {
-	staged := filepath.Join(s.dir, stagedName(f))
-	if err := detach(downloaded, staged); err != nil {
-		return err
-	}
-	if f.hasSums() {
-		isComplete, err := s.fill(ctx, f)
-		if err == nil && !isComplete {
-			return errors.New("the snapshot has another content")
-		}
-		return err
-	}
-	content, err := os.OpenFile(staged, os.O_RDWR, 0)
-	if err != nil {
-		return err
-	}
-	defer func() { _ = content.Close() }() // the file system is synced later
-	info, err := content.Stat()
-	if err != nil {
-		return err
-	}
-	if info.Size() != f.Size {
-		return errors.New("the snapshot has another size")
-	}
-	origin := s.origins[f.Name]
-	if !s.mayBe(s.present[origin], f) {
-		return allocate(content, f)
-	}
-	isEqual := false
-	err = s.now.read(origin, func(present *io.SectionReader) (err error) {
-		isEqual, err = areEqual(content, present)
-		return err
-	})
-	if err != nil {
-		return err
-	}
-	if !isEqual {
-		return allocate(content, f)
-	}
-	s.take(f, origin)
-	return os.Remove(staged)
-}
-
-func areEqual(a, b io.Reader) (bool, error) {
-	blocks := [2][]byte{make([]byte, blockSize), make([]byte, blockSize)}
-	for {
-		var sizes [2]int
-		for i, r := range []io.Reader{a, b} {
-			size, err := io.ReadFull(r, blocks[i])
-			if err != nil && !errors.Is(err, io.EOF) && !errors.Is(err, io.ErrUnexpectedEOF) {
-				return false, err
-			}
-			sizes[i] = size
-		}
-		if !bytes.Equal(blocks[0][:sizes[0]], blocks[1][:sizes[1]]) {
-			return false, nil
-		}
-		if sizes[0] == 0 {
-			return true, nil
-		}
-	}
-}
-
-// A batch is one download. Its names are those of its files, or of directories above them.
-type batch struct {
-	names []string
-	files []file
-}
-
-// batchesOf names a directory in the place of its files if most of them are wanted, because restic compares each name
-// with each file that it meets.
-func batchesOf(wanted, all []file, limit int64) (batches []batch) {
-	const maxNames = 500
-	wantedIn, allIn := weigh(wanted), weigh(all)
-	byUnit := map[string][]file{}
-	for _, f := range wanted {
-		unit := f.Name
-		for dir := unit; dir != top; {
-			dir = filepath.Dir(dir)
-			isMostlyWanted := allIn[dir].bytes <= wantedIn[dir].bytes*2 && allIn[dir].files <= wantedIn[dir].files*2
-			if isMostlyWanted && allIn[dir].bytes <= limit && wantedIn[dir].files > maxNames/10 {
-				unit = dir
-			}
-		}
-		byUnit[unit] = append(byUnit[unit], f)
-	}
-	var filled int64
-	for _, unit := range slices.Sorted(maps.Keys(byUnit)) {
-		if len(batches) == 0 || filled >= limit || len(batches[len(batches)-1].names) == maxNames {
-			batches, filled = append(batches, batch{}), 0
-		}
-		last := &batches[len(batches)-1]
-		last.names, last.files = append(last.names, unit), append(last.files, byUnit[unit]...)
-		filled += allIn[unit].bytes
-	}
-	return batches
-}
-
-type weight struct {
-	bytes int64
-	files int
-}
-
-// weigh returns what is at or below each name.
-func weigh(files []file) map[string]weight {
-	all := map[string]weight{}
-	for _, f := range files {
-		for name := f.Name; f.isRegular(); name = filepath.Dir(name) {
-			all[name] = weight{all[name].bytes + f.Usage, all[name].files + 1}
-			if name == top {
-				break
-			}
-		}
-	}
-	return all
 }

@@ -1,10 +1,12 @@
 package savepoint
 
 import (
+	"bytes"
 	"context"
 	"crypto/sha256"
 	"errors"
 	"fmt"
+	"io"
 	"io/fs"
 	"math/rand/v2"
 	"os"
@@ -19,7 +21,10 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/corebox-os/corebox/pkg/app/helper/internal/backup/frozen"
+	"github.com/corebox-os/corebox/pkg/app/helper/internal/backup/locate"
+	"github.com/corebox-os/corebox/pkg/app/helper/internal/backup/writers"
 	"github.com/corebox-os/corebox/pkg/app/helper/internal/reconcile/spec"
+	"github.com/corebox-os/corebox/pkg/app/helper/internal/reconcile/state"
 	"github.com/corebox-os/corebox/pkg/model/project"
 )
 
@@ -27,19 +32,21 @@ var errDown = errors.New("the destination is down")
 
 // A world is a node with some places, and a destination whose snapshots are copies.
 type world struct {
-	t          *testing.T
+	t          testing.TB
 	dir        string
 	local      project.Local
 	places     []spec.Place
 	isDown     bool
 	downloaded []string
-	// save returns the snapshot's path for a place. download is that of the Savepoint.
+	// save returns the snapshot's path for a place. download and dump are those of snapshots.
 	save     func(place, point string) string
 	download func(from source, names []string, to string) error
+	dump     func(from source, name string) *exec.Cmd
 	points   int
+	log      writers.Log // nil after a power cut
 }
 
-func newWorld(t *testing.T) *world {
+func newWorld(t testing.TB) *world {
 	dir, err := filepath.EvalSymlinks(t.TempDir())
 	require.NoError(t, err)
 	w := &world{t: t, dir: dir, local: project.Local{Root: filepath.Join(dir, "root"), Group: "shop"}}
@@ -59,6 +66,12 @@ func newWorld(t *testing.T) *world {
 		w.run(slices.Concat([]string{"env", "-C", from.Path, "cp", "-a", "--parents", "-t", to}, names)...)
 		return nil
 	}
+	w.dump = func(from source, name string) *exec.Cmd {
+		if name = filepath.Join(from.Path, name); locate.IsOtherThanDir(name) {
+			return exec.Command("cat", name)
+		}
+		return exec.Command("tar", "--hard-dereference", "-cC", "/", name[1:])
+	}
 	return w
 }
 
@@ -77,13 +90,45 @@ func (w *world) place() string {
 
 // savepoint is what a new process gets.
 func (w *world) savepoint() *Savepoint {
-	return &Savepoint{local: w.local, boot: "first", failpoint: func() error { return nil }, download: func(_ context.Context, from source, names []string, to string) error {
-		if w.isDown {
-			return errDown
-		}
-		w.downloaded = append(w.downloaded, names...)
-		return w.download(from, names, to)
-	}}
+	return &Savepoint{
+		local: w.local, boot: "first", snapshots: destination{w}, observer: witness{w}, notef: func(string, ...any) {}, failpoint: func() error { return nil },
+		untilRestore: func(ctx context.Context, work func(context.Context) error) error { return work(ctx) },
+	}
+}
+
+type destination struct{ *world }
+
+func (d destination) download(_ context.Context, from source, names []string, to string) error {
+	if d.isDown {
+		return errDown
+	}
+	d.downloaded = append(d.downloaded, names...)
+	return d.world.download(from, names, to)
+}
+
+func (d destination) dump(_ context.Context, from source, name string, read func(io.Reader) error) error {
+	if d.isDown {
+		return errDown
+	}
+	content, err := d.world.dump(from, name).Output()
+	if err != nil {
+		return err
+	}
+	return read(bytes.NewReader(content))
+}
+
+// A witness has the log that a test gives it.
+type witness struct{ *world }
+
+func (witness) Start(context.Context, []string) error { return nil }
+func (witness) Reset() error                          { return nil }
+func (witness) Stop() error                           { return nil }
+
+func (w witness) Log() (writers.Log, error) {
+	if w.log == nil {
+		return nil, errors.New("the power was cut")
+	}
+	return w.log, nil
 }
 
 // settle waits until the files that exist can be told from later ones by their change time.
@@ -110,11 +155,13 @@ func (w *world) seal() {
 	require.NoError(w.t, w.savepoint().Seal(w.t.Context()))
 }
 
-func (w *world) rollBack() []string {
-	leftovers, err := w.savepoint().rollBack(w.t.Context())
+func (w *world) wayBack() state.WayBack {
+	way, err := w.savepoint().RollBack(w.t.Context(), nil)
 	require.NoError(w.t, err)
-	return leftovers
+	return way
 }
+
+func (w *world) rollBack() (leftovers []string) { return w.wayBack().Leftovers }
 
 func (w *world) keptBytes() int64 {
 	info, err := os.Stat(w.savepoint().path(blocksFile))
@@ -139,7 +186,7 @@ func noise(seed uint64, size int) []byte {
 // A sight is what an application could tell of one name. It shares no code with the product.
 type sight struct{ Content, Attributes string }
 
-func stateOf(t *testing.T, place string) map[string]sight {
+func stateOf(t testing.TB, place string) map[string]sight {
 	all, first := map[string]sight{}, map[uint64]string{}
 	require.NoError(t, filepath.WalkDir(place, func(path string, entry fs.DirEntry, err error) error {
 		if errors.Is(err, fs.ErrNotExist) {
@@ -299,13 +346,13 @@ func (w *world) states() (all []map[string]sight) {
 func (w *world) checkRollback(random *rand.Rand, earlier []map[string]sight) {
 	t, failed := w.t, w.states()
 	w.isDown = true
-	if _, err := w.savepoint().rollBack(t.Context()); err != nil {
+	if _, err := w.savepoint().RollBack(t.Context(), nil); err != nil {
 		require.ErrorIs(t, err, errDown)
 		require.Equal(t, failed, w.states(), "nothing is replaced until all is ready")
 	}
 	w.isDown = false
 	errCut := errors.New("the power is cut")
-	var leftovers []string
+	var way state.WayBack
 	for attempt, err := 1, errCut; err != nil; attempt++ {
 		require.ErrorIs(t, err, errCut)
 		s, left := w.savepoint(), random.IntN(attempt*attempt*10)+attempt
@@ -317,8 +364,9 @@ func (w *world) checkRollback(random *rand.Rand, earlier []map[string]sight) {
 			}
 			return nil
 		}
-		leftovers, err = s.rollBack(t.Context())
+		way, err = s.RollBack(t.Context(), nil)
 	}
+	leftovers := way.Leftovers
 	for i, p := range w.places {
 		require.Equal(t, earlier[i], stateOf(t, p.Path), p.Path)
 		kept := map[string]sight{}

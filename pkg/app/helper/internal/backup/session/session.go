@@ -38,6 +38,7 @@ type session struct {
 	local       project.Local
 	services    []project.Service
 	op          *operation.Operation
+	endTakeover func() // set during a restore
 	onlyBacksUp bool
 	notef       func(format string, args ...any)
 
@@ -57,6 +58,9 @@ func Serve(ctx context.Context, n operation.Node, group string, onlyBacksUp bool
 	transfer.Serve(ctx, in, out, s.handle, func() {
 		if s.op != nil {
 			s.op.End(ctx)
+		}
+		if s.endTakeover != nil {
+			s.endTakeover()
 		}
 	})
 }
@@ -163,7 +167,7 @@ func (s *session) inRehearsal(r transfer.Request) (reply transfer.Reply, isOff b
 	return reply, false, nil
 }
 
-// beginFor makes a backup give way to a restore.
+// beginFor makes a backup, and the way back of a failed upgrade, give way to a restore.
 func (s *session) beginFor(ctx context.Context, verb transfer.Verb) (*operation.Operation, error) {
 	if (verb == transfer.Fetch || verb == transfer.Recall) && observe.Exists(s.local.Path()) {
 		unlock, err := s.node.Host(s.local).Lock(ctx, operation.RestoreLock)
@@ -171,6 +175,12 @@ func (s *session) beginFor(ctx context.Context, verb transfer.Verb) (*operation.
 			return nil, err
 		}
 		defer unlock()
+		if s.endTakeover == nil {
+			s.endTakeover, err = s.node.Host(s.local).Lock(ctx, operation.TakeoverLock)
+		}
+		if err != nil {
+			return nil, err
+		}
 	}
 	return s.node.Begin(ctx, s.local, s.notef)
 }

@@ -10,11 +10,21 @@ import (
 // find it among their data, so it also has what is staged for that mount point, and what that has replaced.
 const LostAndFound = "lost+found"
 
-// IsMountPoint is false for a path that does not exist.
+// IsMountPoint reports whether no file can be renamed between a path and its directory. So it also counts a subvolume of
+// btrfs, and the top of an encrypted tree. It is false for a path that does not exist.
 func IsMountPoint(name string) bool {
-	var info unix.Statx_t
-	err := unix.Statx(unix.AT_FDCWD, name, 0, 0, &info)
-	return err == nil && info.Attributes&unix.STATX_ATTR_MOUNT_ROOT != 0
+	var info, above unix.Statx_t
+	if unix.Statx(unix.AT_FDCWD, name, 0, unix.STATX_TYPE, &info) != nil {
+		return false
+	}
+	if info.Attributes&unix.STATX_ATTR_MOUNT_ROOT != 0 {
+		return true
+	}
+	if info.Mode&unix.S_IFMT != unix.S_IFDIR || unix.Statx(unix.AT_FDCWD, name+"/..", 0, 0, &above) != nil {
+		return false
+	}
+	isSubvolume := info.Dev_major != above.Dev_major || info.Dev_minor != above.Dev_minor
+	return isSubvolume || (info.Attributes^above.Attributes)&unix.STATX_ATTR_ENCRYPTED != 0
 }
 
 // Attributes reads the attributes of a directory, and returns a function that gives them to another directory.
