@@ -20,13 +20,22 @@ type calendar struct {
 }
 
 func newCalendar(h History) calendar {
-	c := calendar{times: plausibleTimes(h), ages: make([]time.Duration, len(h))}
-	for i := len(h) - 2; i >= 0; i-- {
-		c.ages[i] = c.ages[i+1] + min(max(c.times[i+1].Sub(c.times[i]), 0), maxStep)
-	}
+	c := calendar{times: plausibleTimes(h)}.without(nil)
 	if last := len(h) - 1; last >= 2 {
 		gap, before := h[last].Time.Sub(h[last-1].Time), h[last-1].Time.Sub(h[last-2].Time).Abs()
 		c.hasJustJumped = gap < -maxStep || gap > 2*maxStep && gap/4 > before
+	}
+	return c
+}
+
+// without returns the calendar in which some backups make no other older.
+func (c calendar) without(failed map[int]bool) calendar {
+	c.ages = make([]time.Duration, len(c.times))
+	for i := len(c.times) - 2; i >= 0; i-- {
+		c.ages[i] = c.ages[i+1]
+		if !failed[i+1] {
+			c.ages[i] += min(max(c.times[i+1].Sub(c.times[i]), 0), maxStep)
+		}
 	}
 	return c
 }

@@ -74,6 +74,8 @@ type Retention struct {
 	Idle []string
 	// Spared has the IDs of snapshots whose backups stay in any case.
 	Spared []string
+	// Keep has the KeepTags of the services whose last snapshot may be older than their settings.
+	Keep map[string][]string
 }
 
 // Expired returns the IDs of the snapshots to forget. It takes a repository's listing in any order.
@@ -82,7 +84,7 @@ func Expired(listing []transfer.Snapshot, r Retention) (ids []string) {
 	clock := newCalendar(h)
 	stays := make([]bool, len(h))
 	for _, service := range h.services() {
-		for _, at := range h.keptBy(service, slices.Contains(r.Project, service), clock) {
+		for _, at := range h.keptBy(service, r, clock) {
 			stays[at] = true
 		}
 	}
@@ -146,13 +148,17 @@ func (h History) entriesOf(service string) (all []entry) {
 }
 
 // keptBy returns the indexes of the backups that a service keeps.
-func (h History) keptBy(service string, isOfProject bool, clock calendar) (kept []int) {
+func (h History) keptBy(service string, r Retention, clock calendar) (kept []int) {
 	all := h.entriesOf(service)
 	latest := all[len(all)-1]
 	kept = append(milestones(all), latest.at)
-	if !isOfProject {
+	if !slices.Contains(r.Project, service) {
 		return kept
 	}
+	if tags, isSet := r.Keep[service]; isSet {
+		latest.Tags = tags
+	}
+	whileGood := clock.without(h.failuresOf(service, all))
 	keep, series := keepOf(latest.Snapshot), map[string][]int{}
 	doubtful := "" // while the data has shrunk or lacks something, only such backups expire
 	for _, e := range all {
@@ -171,11 +177,25 @@ func (h History) keptBy(service string, isOfProject bool, clock calendar) (kept 
 			kept = append(kept, indexes...)
 		case name == "":
 			kept = append(kept, clock.younger(indexes, within)...)
-		default:
+		case name == unfinished, name == doubtful:
 			kept = slices.Concat(kept, clock.younger(indexes, within), clock.thin(indexes, keep))
+		default:
+			kept = slices.Concat(kept, whileGood.younger(indexes, within), clock.thin(indexes, keep))
 		}
 	}
 	return kept
+}
+
+// failuresOf returns the indexes of the backups that should have saved a service, and are of no use for it.
+func (h History) failuresOf(service string, all []entry) map[int]bool {
+	failed := map[int]bool{}
+	for at, b := range h {
+		failed[at] = b.Lacks()[service] == Failed || len(b.Snapshots) == 0
+	}
+	for _, e := range all {
+		failed[e.at] = e.series() == "" || e.series() == unfinished
+	}
+	return failed
 }
 
 // milestones returns the last backup that counts, the last that has passed a trial, the last such that was whole, and the

@@ -1,6 +1,7 @@
 package backups
 
 import (
+	"reflect"
 	"slices"
 	"strings"
 	"testing"
@@ -179,4 +180,31 @@ func TestOnlyBackupsOfAnIdleServiceOfTheProjectExpire(t *testing.T) {
 	require.Empty(t, Expired(w.listing, r))
 	r.Idle = []string{"web"}
 	require.Equal(t, []string{"web1-"}, Expired(w.listing, r))
+}
+
+func TestFailingBackupsAgeNoGoodOne(t *testing.T) {
+	for name, failing := range map[string]run{"no snapshot": {failed: []string{"db"}}, "failed trials": db("trial=failed"), "deaths": {diesAfter: 1}} {
+		w := keeping(map[string]int{"last": 1}, 48*time.Hour)
+		for _, r := range slices.Concat(make([]run, 3), slices.Repeat([]run{failing}, 30), make([]run, 1)) {
+			pause := day
+			if reflect.DeepEqual(r, run{}) {
+				pause = time.Hour
+			}
+			w.backUpAfter(pause, r)
+			w.expire("ours", "db", "web")
+		}
+		require.Equal(t, []int{1, 2, 3}, w.numbers()[:3], name)
+		require.Less(t, len(w.numbers()), 15, "%s: the failed ones expire", name)
+	}
+}
+
+func TestAChangedKeepNeedsNoNewSnapshot(t *testing.T) {
+	w := keeping(map[string]int{"last": 10}, 0)
+	for range 3 {
+		w.backUp(run{services: []string{"db"}})
+	}
+	r := Retention{Cluster: "ours", Group: "shop", Project: []string{"db"}}
+	require.Empty(t, Expired(w.listing, r))
+	r.Keep = map[string][]string{"db": KeepTags(map[string]int{"last": 1}, 0)}
+	require.Equal(t, []string{"db1-", "db2-"}, Expired(w.listing, r))
 }

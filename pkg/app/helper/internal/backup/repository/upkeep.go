@@ -75,3 +75,8 @@ func (r *Repository) Forget(ctx context.Context, ids ...string) error {
 func (r *Repository) Prune(ctx context.Context, disks []string) error {
 	return diskspace.WhileItLasts(ctx, disks, func(ctx context.Context) error { return r.Do(ctx, "prune") })
 }
+
+// PruneUnused is the part of Prune that needs next to no free space: it deletes the files of which no snapshot has anything.
+func (r *Repository) PruneUnused(ctx context.Context) error {
+	return r.Do(ctx, "prune", "--max-repack-size", "0")
+}

@@ -127,6 +127,7 @@ func backUp(ctx context.Context, o *operation.Operation, all []*backup, request 
 		b.step(ctx, b.markOrphans)
 	}
 	keepUp(ctx, all, request)
+	expireAfterFailures(ctx, all, request)
 	for _, b := range all {
 		b.failure = cmp.Or(b.failure, b.capture.harm)
 		b.saved.Took = time.Since(began)
@@ -304,7 +305,7 @@ func (b *backup) upload(ctx context.Context, request transfer.Backup) error {
 		}
 		return b.explainLoss(err)
 	case errors.Is(err, diskspace.ErrNoSpace) && b.repo.Settings.IsInDirectory():
-		unpruned := b.repo.Do(ctx, "prune", "--max-repack-size", "0") // what it has written so far
+		unpruned := b.repo.PruneUnused(ctx) // what it has written so far
 		return errors.Join(err, unpruned)
 	case err != nil:
 		return err

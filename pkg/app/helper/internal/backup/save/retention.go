@@ -8,12 +8,21 @@ import (
 	"slices"
 	"time"
 
+	"github.com/dustin/go-humanize/english"
+
 	"github.com/corebox-os/corebox/pkg/app/backups"
 	"github.com/corebox-os/corebox/pkg/app/restic"
 	"github.com/corebox-os/corebox/pkg/app/runs"
+	"github.com/corebox-os/corebox/pkg/app/transfer"
 )
 
 // This file forgets the snapshots that have expired. See docs/adr/0154-trials.md.
+
+func (b *backup) retention(ctx context.Context) (r backups.Retention, err error) {
+	r = backups.Retention{Cluster: b.repo.Owner.Cluster, Group: b.repo.Owner.Group, Project: b.capture.project}
+	r.Spared, err = b.bequest(ctx)
+	return r, err
+}
 
 // findExpired finds the backups that forget deletes, once for all the services that share the repository.
 // It must come AFTER their trials.
@@ -21,7 +30,10 @@ func (b *backup) findExpired(ctx context.Context) error {
 	if !b.shared.needsExpiry || b.shared.hasLooked || len(b.earlier) == 0 {
 		return nil
 	}
-	r := backups.Retention{Cluster: b.repo.Owner.Cluster, Group: b.repo.Owner.Group, Project: b.capture.project}
+	r, err := b.retention(ctx)
+	if err != nil {
+		return fmt.Errorf("the snapshot is saved, but the old ones stay: %w", err)
+	}
 	listing := slices.Clone(b.earlier)
 	for _, mate := range b.mates() {
 		if mate.snapshot.ID != "" {
@@ -30,11 +42,6 @@ func (b *backup) findExpired(ctx context.Context) error {
 		if mate.failure == nil {
 			r.Idle = append(r.Idle, mate.repo.Owner.Service)
 		}
-	}
-	var err error
-	r.Spared, err = b.bequest(ctx)
-	if err != nil {
-		return fmt.Errorf("the snapshot is saved, but the old ones stay: %w", err)
 	}
 	b.shared.expired, b.shared.hasLooked = backups.Expired(listing, r), true
 	return nil
@@ -73,5 +80,74 @@ func (b *backup) prune(ctx context.Context) error {
 		return err
 	}
 	b.shared.Pruned = time.Now()
+	return nil
+}
+
+// expireAfterFailures applies retention once to each repository to which a backup has failed, because that may be full.
+// A deploy waits for nothing but its snapshot, and a repair is for a repository that cannot be trusted.
+func expireAfterFailures(ctx context.Context, all []*backup, request transfer.Backup) {
+	if request.By == transfer.ByDeploy || request.Repairs {
+		return
+	}
+	isDone := map[*sharedRepository]bool{}
+	for _, b := range all {
+		if b.failure == nil || !b.mayExpire() || isDone[b.shared] || ctx.Err() != nil {
+			continue
+		}
+		isDone[b.shared] = true
+		err := b.expireWithoutBackup(ctx, request)
+		if errors.Is(err, restic.ErrAppendOnly) {
+			b.shared.KeepsExpired = true
+		} else if err != nil {
+			b.op.Notef("cannot delete the expired snapshots: %s", b.repo.Redact(err.Error()))
+		}
+	}
+}
+
+// mayExpire is false for a backup that has failed before it knew its application, or at the repository itself.
+func (b *backup) mayExpire() bool {
+	if b.shared == nil || len(b.capture.project) == 0 || errors.Is(b.failure, errRedeployed) {
+		return false
+	}
+	mayBeReachable := b.shared.isOpen || b.shared.listing != nil
+	return mayBeReachable && b.shared.checkFailure == nil
+}
+
+// expireWithoutBackup goes by the present settings, which no snapshot may have yet. It forgets nothing without a check.
+func (b *backup) expireWithoutBackup(ctx context.Context, request transfer.Backup) (err error) {
+	b.earlier, err = b.repo.Snapshots(ctx)
+	if err != nil {
+		return err
+	}
+	r, err := b.retention(ctx)
+	if err != nil {
+		return err
+	}
+	r.Keep = map[string][]string{}
+	for _, mate := range b.mates() {
+		service, settings := mate.repo.Owner.Service, mate.repo.Settings
+		r.Idle, r.Keep[service] = append(r.Idle, service), backups.KeepTags(settings.Keep, settings.KeepWithin)
+	}
+	expired := backups.Expired(b.earlier, r)
+	if len(expired) == 0 && (len(b.earlier) == 0 || !b.isDue(b.shared.Pruned, request)) { // an earlier run may only have forgotten some
+		return nil
+	}
+	if !b.shared.isChecked {
+		if err := b.repo.Check(ctx); err != nil {
+			return err
+		}
+	}
+	if err := b.repo.Forget(ctx, expired...); err != nil {
+		return err
+	}
+	if err := b.repo.PruneUnused(ctx); err != nil { // which makes the space for the rest
+		return err
+	}
+	if len(expired) > 0 {
+		b.op.Notef("deleted %s, which may have made space for the next backup", english.Plural(len(expired), "expired snapshot", ""))
+	}
+	if err := b.prune(ctx); err != nil {
+		return errors.Join(err, b.repo.PruneUnused(ctx)) // what it has written so far
+	}
 	return nil
 }

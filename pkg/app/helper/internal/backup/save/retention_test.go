@@ -2,6 +2,7 @@ package save
 
 import (
 	"encoding/json"
+	"errors"
 	"strings"
 	"testing"
 
@@ -46,4 +47,29 @@ func TestABackupDeletesOnlyExpiredSnapshotsAndNeverTheLastProvedOne(t *testing.T
 	}
 	require.Empty(t, expire(), "without a policy, all stay")
 	require.Equal(t, []string{"forget monday", "prune"}, expire("keep=daily:2"))
+}
+
+func TestAFailedBackupFreesWhatItsPolicyAllows(t *testing.T) {
+	listing, err := json.Marshal([]transfer.Snapshot{
+		backuptest.SnapshotOf("monday", 5, "by=schedule", "keep=last:10"), backuptest.SnapshotOf("friday", 9, "by=schedule", "keep=last:10"),
+	})
+	require.NoError(t, err)
+	commandsAfter := func(by string, check backuptest.Result) []string {
+		r, e := backuptest.NewScripted(t, func(command, _ string) backuptest.Result {
+			if strings.HasPrefix(command, "check") {
+				return check
+			}
+			return backuptest.Result{Stdout: string(listing)}
+		})
+		r.Settings.Keep, r.HasNoCache = map[string]int{"last": 1}, true
+		b, _ := runOf(r)
+		b.task.Store, b.capture.project, b.shared.isOpen = withEmptyStore().Store, []string{"db"}, true
+		b.failure = errors.New("no space left on device")
+		expireAfterFailures(t.Context(), b.run.all, transfer.Backup{By: by})
+		return e.Commands[min(1, len(e.Commands)):]
+	}
+	const check = "check --no-lock --no-cache"
+	require.Equal(t, []string{check, "forget monday", "prune --max-repack-size 0", "prune"}, commandsAfter(transfer.BySchedule, backuptest.Result{}))
+	require.Equal(t, []string{check}, commandsAfter(transfer.BySchedule, backuptest.Result{Code: 1, Stderr: "Fatal: repository contains errors"}))
+	require.Empty(t, commandsAfter(transfer.ByDeploy, backuptest.Result{}))
 }
