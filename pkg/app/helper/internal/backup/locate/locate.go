@@ -171,6 +171,13 @@ func IsOfProject(f *state.Facts, l Location) bool {
 	return l.Place.Shipped != "" && !isWrittenInside
 }
 
+// HaveOnlyProjectFiles reports whether some locations have files of the project, and all others are empty.
+func HaveOnlyProjectFiles(f *state.Facts, all []Location) bool {
+	others := state.Without(all, func(l Location) bool { return IsOfProject(f, l) })
+	hasData := func(l Location) bool { return l.IsRemote || observe.HasContent(l.Place.Path, nil) }
+	return len(others) < len(all) && !slices.ContainsFunc(others, hasData)
+}
+
 func Find(f *state.Facts, s spec.Service, p spec.Place) (Location, error) {
 	l := Location{Mount: transfer.Mount{Service: s.Name, Target: p.Target, Name: observe.Redact(f.Local, p.String())}, Place: p}
 	base := p.Source

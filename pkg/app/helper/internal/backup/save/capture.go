@@ -92,7 +92,7 @@ func (b *backup) gather(ctx context.Context, request transfer.Backup) error {
 		}
 	}
 	b.capture.names = slices.Concat(b.repo.Service.SavedData(), locate.SavedNames(facts, b.capture.data))
-	b.capture.isStatic = len(b.repo.Settings.Dump) == 0 && len(all) > 0 && !slices.ContainsFunc(all, func(l locate.Location) bool { return !locate.IsOfProject(facts, l) })
+	b.capture.isStatic = len(b.repo.Settings.Dump) == 0 && locate.HaveOnlyProjectFiles(facts, all)
 	b.capture.point, b.capture.stops = operation.NewID(), b.repo.Settings.IsAtRest()
 	if b.repo.Settings.IsInherited {
 		if err := b.chooseMethod(ctx, facts, request); err != nil {
