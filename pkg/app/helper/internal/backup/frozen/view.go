@@ -156,6 +156,7 @@ func (v *View) Show() {
 	if v.top.number != 0 {
 		return
 	}
+	v.markLinks()
 	link := &node{name: RootLink, number: 2, mode: unix.S_IFLNK | 0o777, links: 1, rare: &rare{target: "/"}}
 	all := []*node{nil, newRoot(v.top, link), link}
 	v.top.walk(func(n *node) bool {

@@ -258,3 +258,23 @@ func TestCopiesOfSmallFilesAreBoundedByTheirNumber(t *testing.T) {
 	require.NoError(t, err)
 	require.Len(t, copies, 3)
 }
+
+func TestOnlyAFileWithALinkOutsideIsMarked(t *testing.T) {
+	dir := tree(t, "mkdir a b; touch a/film a/inner a/plain; ln a/film b/film; ln a/inner a/again")
+	marks := func(name string) map[string]string {
+		f, all := viewOf(t, dir+"/"+name), map[string]string{}
+		f.pass(Choice{}, false)
+		f.pass(Choice{}, true)
+		for _, e := range f.Entries() {
+			for _, x := range e.Xattrs {
+				if string(x.Name) == LinkAttribute {
+					all[e.Name] = string(x.Value)
+				}
+			}
+		}
+		return all
+	}
+	inA := marks("a")
+	require.Len(t, inA, 1)
+	require.Equal(t, inA, marks("b"))
+}

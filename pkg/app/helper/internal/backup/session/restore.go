@@ -85,6 +85,9 @@ func (s *session) fetch(ctx context.Context, request transfer.Request) error {
 		})
 		err = errors.Join(err, unrecorded)
 	}
+	if err == nil {
+		err = s.links.Join(arrivals)
+	}
 	all := s.arrivals
 	for _, a := range arrivals {
 		if err == nil {

@@ -47,6 +47,7 @@ type session struct {
 	isHeld  bool
 
 	arrivals []staging.Arrival
+	links    staging.Links
 	recalled map[string]state.Restore
 	fetched  []string // services
 	in       *bufio.Reader
@@ -54,7 +55,7 @@ type session struct {
 
 // Serve serves one client. With onlyBacksUp that may be a deployer, who can neither read nor replace data.
 func Serve(ctx context.Context, n operation.Node, group string, onlyBacksUp bool, in io.Reader, out io.Writer) {
-	s := &session{node: n, local: project.Local{Root: n.Root, Group: group}, onlyBacksUp: onlyBacksUp, recalled: map[string]state.Restore{}}
+	s := &session{node: n, local: project.Local{Root: n.Root, Group: group}, onlyBacksUp: onlyBacksUp, recalled: map[string]state.Restore{}, links: staging.Links{}}
 	transfer.Serve(ctx, in, out, s.handle, func() {
 		if s.op != nil {
 			s.op.End(ctx)
