@@ -62,3 +62,8 @@ func TestAnUnhealthyContainerIsEnded(t *testing.T) {
 		require.Equal(t, want, c.Record().ExitCode, action)
 	}
 }
+
+func TestATmpfsStartsWithTheFilesOfTheImage(t *testing.T) {
+	host := &container.HostConfig{NetworkMode: "none", ReadonlyRootfs: true, Tmpfs: map[string]string{"/bin": "exec,tmpcopyup"}}
+	require.Equal(t, "tmpfs", output(t, enginetest.Start(t), "touch /bin/new && stat -f -c %T /bin/new", container.CreateRequest{HostConfig: host}))
+}

@@ -31,7 +31,7 @@ func (d *draft) buildDirectories() (dir, context string) {
 	switch strings.ToLower(setting.value) {
 	case "":
 		if ofService == "" && !isAbsolute(file.value) {
-			d.warn(file, "podman would refuse this file without SetWorkingDirectory=; set it to unit")
+			d.warn(cmp.Or(setting, file), "podman would refuse this file without SetWorkingDirectory=; set it to unit")
 		}
 	case "unit":
 	case "file":

@@ -92,7 +92,9 @@ func meaningOf(text string, links []string, isPodman bool) meaning {
 	r.meaning["Service.ExecStopPost"] = afterFailure
 	r.add("after a failure", slices.DeleteFunc(r.events("ExecStopPost"), func(e string) bool { return e != "stop" && e != "remove" })...)
 	if isPodman {
-		r.drop("Unit.RequiresMountsFor", "%t/containers")
+		r.meaning["Unit.RequiresMountsFor"] = slices.DeleteFunc(r.meaning["Unit.RequiresMountsFor"], func(dir string) bool {
+			return dir == "%t/containers" || strings.IndexAny(dir, "/%") != 0 // systemd skips a relative path
+		})
 		r.drop("Service.Environment", "PODMAN_SYSTEMD_UNIT=%n")
 	}
 	for _, key := range []string{"Unit.Wants", "Unit.After", "Unit.Requires"} {
@@ -185,7 +187,7 @@ func (r reader) container(o meaning, operands []string) {
 		}
 	}
 	if o["--pull"] != nil && lastOf(o["--pull"]) == "newer" {
-		r.add("pulls first", operands[0])
+		r.add("pulls first", strings.TrimPrefix(operands[0], "docker://"))
 		o.take("--pull")
 	}
 	r.process(o, operands)
@@ -339,7 +341,7 @@ func (r reader) tmpfs(f map[string]string, user ...string) string {
 	if r.isPodman {
 		f["exec"], f["tmpcopyup"] = strconv.FormatBool(f["noexec"] == ""), strconv.FormatBool(f["notmpcopyup"] == "")
 	}
-	if f["U"] == "true" {
+	if f["U"] != "" && f["U"] != "false" {
 		f["uid"], f["gid"], _ = strings.Cut(lastOf(user), ":")
 	}
 	for _, key := range []string{"noexec", "notmpcopyup", "U"} {

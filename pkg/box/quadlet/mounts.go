@@ -40,7 +40,7 @@ func (d *draft) source(l line, name string, kinds ...string) string {
 
 // awaitMount has the service wait for the file system of a volume that is a folder of the machine.
 func (d *draft) awaitMount(source string) {
-	if slashpath.IsAbs(source) {
+	if isAbsolute(source) {
 		d.folders = append(d.folders, source)
 	}
 }

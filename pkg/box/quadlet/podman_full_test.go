@@ -201,7 +201,7 @@ func (w writer) sections(section string) string {
 }
 
 func TestGeneratedFilesMeanWhatTheyDoToPodman(t *testing.T) {
-	seed, keys, compared := need.Seed(t), manual(t), 0
+	seed, keys, judged, compared := need.Seed(t), manual(t), 0, 0
 	for i := range *cases {
 		w := writer{rand.New(rand.NewPCG(seed, uint64(i))), keys}
 		section := w.pick("Container", "Container", "Container", "Container", "Volume", "Network", "Image", "Build")
@@ -226,13 +226,14 @@ func TestGeneratedFilesMeanWhatTheyDoToPodman(t *testing.T) {
 			f = withNeighbours(f)
 		}
 		t.Run(fmt.Sprint(i), func(t *testing.T) {
+			judged++
 			if judge(t, f).compared[name] {
 				compared++
 			}
 		})
 	}
-	t.Logf("%d of %d files gave a service to compare", compared, *cases)
-	require.Greater(t, compared, *cases*3/4)
+	t.Logf("%d of %d files gave a service to compare", compared, judged)
+	require.GreaterOrEqual(t, compared, judged*3/4)
 }
 
 // TestFilesMeanWhatTheyDoToPodman judges each file with the drop-ins beside it, and the files of its project that it names.

@@ -38,7 +38,7 @@ func Convert(files []*File) ([]Service, error) {
 	var services []Service
 	var wrong []error
 	for _, f := range files {
-		s, failures := all.service(f)
+		s, failures := all.service(f, services)
 		if slices.ContainsFunc(services, func(other Service) bool { return other.Name == s.Name }) {
 			failures = append(failures, fmt.Errorf("another file generates %s too: set ServiceName=", s.Name))
 		}
@@ -52,7 +52,7 @@ func Convert(files []*File) ([]Service, error) {
 	return services, errors.Join(wrong...)
 }
 
-func (s set) service(f *File) (Service, []error) {
+func (s set) service(f *File, earlier []Service) (Service, []error) {
 	kind, ok := kinds()[f.kind()]
 	if !ok {
 		return Service{}, []error{fmt.Errorf("%s files are not supported: use %s", filepath.Ext(f.Path), strings.Join(Extensions, ", "))}
@@ -64,6 +64,7 @@ func (s set) service(f *File) (Service, []error) {
 	name := serviceName(f)
 	text := d.unitSection() + "\n" + d.serviceSection()
 	links := d.installed(name)
+	d.checkAliases(earlier)
 	return Service{Name: name, Text: text, Source: f.Path, Links: links, Warnings: d.warnings, Added: d.own}, d.failures
 }
 

@@ -97,6 +97,7 @@ func restrictions() []restriction {
 		{"Network", "IPAMDriver", one, among("default", "host-local"), refused, "use host-local"},
 		{"Network", "DisableDNS", one, isFalse, refused, "the containers of a network can always look each other up"},
 		{"Build", "Pull", one, among("always", "missing", "newer"), ignored, "a base image that is missing is pulled"},
+		{"Build", "PodmanArgs", (*draft).arguments, without("--pull"), differs, "box's --pull takes no policy; use Pull="},
 		{"Build", "Network", each, among("default", "host", "none"), fails, "use host or none"},
 	}
 }

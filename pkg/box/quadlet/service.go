@@ -97,6 +97,15 @@ func isCommand(key string) bool {
 	return slices.Contains(strings.Fields("ExecCondition ExecStartPre ExecStart ExecStartPost ExecReload ExecStop ExecStopPost"), key)
 }
 
+// checkAliases warns of an alias that another service has taken.
+func (d *draft) checkAliases(earlier []Service) {
+	for _, l := range d.words(literal, d.all("Install", "Alias")...) {
+		if i := slices.IndexFunc(earlier, func(s Service) bool { return slices.Contains(s.Links, l.value) }); i >= 0 {
+			d.warn(l, "Alias=%s is ignored: %s has that alias", l.value, earlier[i].Name)
+		}
+	}
+}
+
 // installed reads [Install] as `systemctl enable` would.
 func (d *draft) installed(service string) (links []string) {
 	names := func(key string) []string {
