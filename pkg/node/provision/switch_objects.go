@@ -29,15 +29,23 @@ func (sw *unitSwitch) findOutdated() (outdated []foundObject, failed error) {
 	}
 	for _, o := range unitset.ChangedObjects(sw.Before, sw.After) {
 		found, exists, err := sw.inspect(o)
-		if err != nil {
+		switch {
+		case err != nil && o.Previous == nil: // the change may be the engine's repair
+			sw.node.logf("warning: cannot tell whether the %s %s exists with other settings: %v", o.Kind, o.Name, err)
+		case err != nil:
 			failed = errors.Join(failed, fmt.Errorf("cannot inspect the %s %s: %w", o.Kind, o.Name, err))
-		} else if exists && o.IsOutdated(found) {
+		case exists && o.IsOutdated(found):
 			outdated = append(outdated, foundObject{found, o})
 			sw.Recreated = append(sw.Recreated, o.Service)
 		}
 	}
 	return outdated, failed
 }
+
+// engineCommand has a time limit, because the socket of an engine that cannot start accepts requests. No revert may wait for that.
+func engineCommand(args ...string) []string { return append([]string{"timeout", "60", "box"}, args...) }
+
+func (n *Node) askEngine(args ...string) (string, error) { return n.Output(engineCommand(args...)...) }
 
 // inspected is what the engine says about a volume or a network.
 type inspected struct {
@@ -49,11 +57,11 @@ type inspected struct {
 
 func (sw *unitSwitch) inspect(o unitset.Object) (found unitset.Found, exists bool, err error) {
 	n := sw.node
-	names, err := n.Output("box", o.Kind, "ls", "--format={{.Name}}")
+	names, err := n.askEngine(o.Kind, "ls", "--format={{.Name}}")
 	if err != nil || !slices.Contains(strings.Fields(names), o.Name) {
 		return found, false, err
 	}
-	text, err := n.Output("box", o.Kind, "inspect", "--format={{json .}}", "--", o.Name)
+	text, err := n.askEngine(o.Kind, "inspect", "--format={{json .}}", "--", o.Name)
 	if err != nil {
 		return found, true, err
 	}
@@ -68,7 +76,7 @@ func (sw *unitSwitch) inspect(o unitset.Object) (found unitset.Found, exists boo
 	// A device keeps its files. They count only if a service would lose sight of them, and did not have to do without them before.
 	countsDevice := o.Previous != nil && !sw.isForced
 	found.MayHaveData = o.Kind == unitset.Volume && n.mayHaveData(i, countsDevice)
-	users, err := n.Output("box", "ps", "--all", "--format={{.Names}}", "--filter="+o.Kind+"="+o.Name)
+	users, err := n.askEngine("ps", "--all", "--format={{.Names}}", "--filter="+o.Kind+"="+o.Name)
 	found.Users = strings.Fields(users)
 	return found, true, err
 }
@@ -104,7 +112,7 @@ func (sw *unitSwitch) deleteOutdated() (failed error) {
 			err = errors.New(obstacle)
 		}
 		if err == nil && exists {
-			err = sw.node.Run("box", o.Kind, "rm", "--", o.Name)
+			err = sw.node.Run(engineCommand(o.Kind, "rm", "--", o.Name)...)
 		}
 		if err != nil {
 			failed = errors.Join(failed, fmt.Errorf("cannot create the %s %s again: %w", o.Kind, o.Name, err))

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"os"
+	"path"
 	"slices"
 
 	"github.com/corebox-os/corebox/pkg/node/change"
@@ -129,9 +130,11 @@ func (n *Node) activateInBoot(made []change.Change) error {
 	t := unitset.Transition{Before: after.With(reversal), After: after, Readers: settings.Daemons, Needed: []string{n.ownUnit}}
 	steps, s := unitset.Switch(t), script{node: n}
 	s.load(settings, made, steps.NeedsReload)
-	s.stop(slices.DeleteFunc(steps.StopLate, func(name string) bool { return !slices.Contains(steps.Gone, name) }))
+	stop, restart := stepsInBoot(steps)
+	s.stop(stop)
 	s.applySettings(settings)
-	s.systemctl(steps.Restart, "--no-block", "try-restart")
+	s.systemctl(restart, "--no-block", "try-restart")
+	s.systemctl(steps.Reload, "--no-block", "try-reload-or-restart")
 	s.deleteInBoot(unitset.ChangedObjects(t.Before, t.After))
 	if settings.NeedsReload || steps.NeedsReload {
 		// Starting a target again adds its new dependencies to the boot, and sysinit.target waits for the last two.
@@ -139,4 +142,19 @@ func (n *Node) activateInBoot(made []change.Change) error {
 		s.systemctl(slices.Compact(slices.Sorted(slices.Values(targets))), "--no-block", "start")
 	}
 	return s.result()
+}
+
+// stepsInBoot spares the jobs that the boot has queued, which a stop would cancel. A changed mount is in place already, and
+// its target mounts it again.
+func stepsInBoot(steps unitset.Steps) (stop, restart []string) {
+	restart = steps.Restart
+	for _, name := range steps.StopLate {
+		switch {
+		case slices.Contains(steps.Gone, name), path.Ext(name) == ".mount":
+			stop = append(stop, name)
+		case path.Ext(name) == ".service":
+			restart = append(restart, name)
+		}
+	}
+	return stop, restart
 }

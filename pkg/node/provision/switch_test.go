@@ -98,7 +98,7 @@ func TestAVolumeIsCreatedAgainOnlyWhileItIsEmpty(t *testing.T) {
 	n := groupNode(t, "")
 	n.must(n.setGroups("web", volume("")))
 	n.Output = func(command ...string) (string, error) {
-		return map[string]string{"ls": "systemd-v\n", "inspect": `{"Mountpoint": "` + data + `"}`}[command[2]], nil
+		return map[string]string{"ls": "systemd-v\n", "inspect": `{"Mountpoint": "` + data + `"}`}[command[min(4, len(command)-1)]], nil
 	}
 
 	n.write(data+"/precious", "")
@@ -159,4 +159,33 @@ func TestTheFileOfAConditionStartsItsUnit(t *testing.T) {
 	n.ran("--no-block start -- a.service")
 	n.must(n.apply(butane+oneFile("/etc/flag", "two")+config, 0))
 	assert.NotContains(t, n.commands.String(), "a.service")
+}
+
+func TestAChangeOfItsUnitStartsARestingUpdater(t *testing.T) {
+	n := groupNode(t, "")
+	for unit, starts := range map[string]bool{"updated.service": true, "sshd.service": false} {
+		n.commands.Reset()
+		n.must(n.setGroups(strings.TrimSuffix(unit, ".service"), oneFile(units+unit+".d/own.conf", "[Service]\nNice=1")))
+		assert.Equal(t, starts, strings.Contains(n.commands.String(), "--no-block start updated.service"), unit)
+	}
+}
+
+func TestABootThatUndoesATrialCreatesItsNetworkAgain(t *testing.T) {
+	network := func(lines string) string { return oneFile("/etc/containers/systemd/n.network", "[Network]\n"+lines) }
+	n := groupNode(t, network(""))
+	assert.NotContains(t, n.commands.String(), "systemd-n\n")
+	n.must(n.apply(butane+network("Internal=true"), time.Hour))
+	n.commands.Reset()
+	n.must(n.boot(""))
+	n.ran("--property=Before=n-network.service", " network systemd-n\n")
+}
+
+func TestABootThatUndoesATrialMountsTheEarlierDisk(t *testing.T) {
+	disk := func(device string) string { return oneFile("/etc/fstab", device+" /var/data ext4 nofail\n") }
+	n := groupNode(t, disk("/dev/vdb"))
+	assert.NotContains(t, n.commands.String(), "stop")
+	n.must(n.apply(butane+disk("/dev/vdc"), time.Hour))
+	n.commands.Reset()
+	n.must(n.boot(""))
+	n.ran("stop -- var-data.mount\nsystemctl --no-block start -- default.target local-fs.target")
 }
