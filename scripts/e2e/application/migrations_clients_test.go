@@ -18,6 +18,11 @@ import (
 
 // Authors are the clients of testdata/notebook. Their methods may be called at the same time.
 type authors struct {
+	prefix  string // of their records
+	ctx     context.Context
+	cancel  context.CancelFunc
+	clients sync.WaitGroup
+
 	mu       sync.Mutex
 	sent     int
 	receipts map[string]string // the version that has acknowledged each record
@@ -44,19 +49,28 @@ type refusal struct {
 
 func (r refusal) Error() string { return fmt.Sprint("status ", r.status) }
 
-func newAuthors() *authors { return &authors{receipts: map[string]string{}, ways: map[string]*wayIn{}} }
+// newAuthors returns clients that leave at the end of the test, or earlier.
+func newAuthors(t *testing.T, prefix string) *authors {
+	a := &authors{prefix: prefix, receipts: map[string]string{}, ways: map[string]*wayIn{}}
+	a.ctx, a.cancel = context.WithCancel(t.Context())
+	t.Cleanup(a.leave)
+	return a
+}
 
-// keepWriting starts a client, which ends with the test.
-func (a *authors) keepWriting(t *testing.T, name string, pause time.Duration, send sender) {
+func (a *authors) leave() {
+	a.cancel()
+	a.clients.Wait()
+}
+
+// keepWriting starts a client.
+func (a *authors) keepWriting(name string, pause time.Duration, send sender) {
 	way := &wayIn{last: time.Now(), statuses: map[int]int{}}
 	a.mu.Lock()
 	a.ways[name] = way
 	a.mu.Unlock()
-	var client sync.WaitGroup
-	t.Cleanup(client.Wait)
-	client.Go(func() {
-		for clock.Sleep(t.Context(), pause) {
-			err := a.write(t.Context(), send)
+	a.clients.Go(func() {
+		for clock.Sleep(a.ctx, pause) {
+			err := a.write(a.ctx, send)
 			a.mu.Lock()
 			way.note(err)
 			a.mu.Unlock()
@@ -79,7 +93,7 @@ func (w *wayIn) note(err error) {
 func (a *authors) write(ctx context.Context, send sender) error {
 	a.mu.Lock()
 	a.sent++
-	record := fmt.Sprint("r", a.sent)
+	record := fmt.Sprint(a.prefix, a.sent)
 	a.mu.Unlock()
 	version, err := send(ctx, record)
 	if err != nil {
@@ -99,6 +113,13 @@ func (a *authors) acknowledged() map[string]string {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	return maps.Clone(a.receipts)
+}
+
+// forget drops what a version has acknowledged.
+func (a *authors) forget(version string) {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	maps.DeleteFunc(a.receipts, func(_, by string) bool { return by == version })
 }
 
 // haveWrittenSince fails unless each client has had an acknowledgement after a time.
@@ -189,4 +210,39 @@ func openStream(ctx context.Context, transport *http.Transport, url string) (io.
 		return nil, refusal{response.StatusCode, response.Header.Get("Retry-After")}
 	}
 	return conn, nil
+}
+
+// A mailbox is a server outside the application. GET returns its one message, until POST /MESSAGE/VERSION acknowledges that.
+type mailbox struct {
+	mu      sync.Mutex
+	message string
+	receipt chan string // takes the version that has acknowledged the message
+}
+
+// send is a sender. It waits until a worker has fetched the record.
+func (m *mailbox) send(ctx context.Context, record string) (string, error) {
+	receipt := make(chan string, 1)
+	m.mu.Lock()
+	m.message, m.receipt = record, receipt
+	m.mu.Unlock()
+	select {
+	case version := <-receipt:
+		return version, nil
+	case <-ctx.Done():
+		return "", ctx.Err()
+	}
+}
+
+func (m *mailbox) ServeHTTP(w http.ResponseWriter, r *http.Request) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	if r.Method == http.MethodGet {
+		_, _ = io.WriteString(w, m.message) // the worker asks again
+		return
+	}
+	message, version, _ := strings.Cut(r.URL.Path[1:], "/")
+	if message != "" && message == m.message {
+		m.receipt <- version
+		m.message = ""
+	}
 }

@@ -18,37 +18,43 @@ import (
 	"github.com/corebox-os/corebox/scripts/internal/sequence"
 )
 
-// TestUpgradesUnderWriters upgrades an application with data while clients write to it: through published ports, and
-// through the proxy on another node. Every acknowledged write has to be there afterwards, and none may have reached a
-// version that was taken back. The type notes explains the steps.
+// TestUpgradesUnderWriters upgrades applications of many shapes, several at a time, while clients write to them: through
+// published ports, through the proxy on another node, and through a mailbox that a worker empties. Every acknowledged
+// write has to be there afterwards, and none may have reached a version that was taken back. The type shelf explains the steps.
 func TestUpgradesUnderWriters(t *testing.T) {
-	sequence.Run(t, sequence.Size{Seeds: 1, Steps: 10}, func(t *testing.T) sequence.World {
-		o := newNotesCluster(t, 2)
+	sequence.Run(t, sequence.Size{Seeds: 1, Steps: 12}, func(t *testing.T) sequence.World {
+		o := newNotesNodes(t, 2)
+		home := o.Nodes[1]
+		o.Host("sh", "-ec", `mkfs.ext4 -q -m 0 "$0" "$1"; mkdir -p "$2"; mount -o loop "$0" "$2"`, o.Dir+"/small.ext4", smallDiskSize, home.Dir+smallDisk)
+		t.Cleanup(func() { o.Host("umount", "--lazy", home.Dir+smallDisk) })
 		o.pushRestic()
 		listener, err := net.Listen("tcp", lab.Gateway+":0")
 		o.Check(err)
 		o.Serve(listener, &restServer{})
-		visitor := o.startHTTPS().Transport.(*http.Transport)
-		n := newNotes(o, o.Nodes[1], "rest:http://"+listener.Addr().String(), visitor)
-		n.checkInterval = "30s" // Docker's default, which must not delay the opening
-		return n
+		s := newShelf(o, home, "rest:http://"+listener.Addr().String())
+		s.visitor = o.startHTTPS().Transport.(*http.Transport)
+		s.checkInterval = "30s" // Docker's default, which must not delay the opening
+		return s
 	})
 }
 
 // composedNotes is notesProject for plain Compose.
 const composedNotes = `
 services:
-  db: {image: "registry.test/notebook:%d", restart: always, ports: ["7001:7000"], volumes: [data:/data]}
+  db: {image: "registry.test/notes:%d", restart: always, ports: ["6000:7000"], volumes: [data:/data]}
 volumes: {data: }
 `
 
 // TestUpgradeCosts is the benchmark of upgrades. It judges no figure. Half of the data is one file of which each write
 // changes a page, as in a database.
 func TestUpgradeCosts(t *testing.T) {
-	o := newNotesCluster(t, 1)
+	o := newNotesNodes(t, 1)
 	o.pushRestic()
 	o.Check(os.Mkdir(o.Nodes[0].Dir+"/var/snapshots", 0o700))
-	n := newNotes(o, o.Nodes[0], "/var/snapshots", nil)
+	s := newShelf(o, o.Nodes[0], "/var/snapshots")
+	o.Check(s.Do("notes new checked"))
+	o.Check(s.Finish())
+	n := s.applications["notes"]
 	n.fill(*backupMB*1e6, *backupFiles)
 	n.appctl(n.dir, "backup")
 
@@ -58,9 +64,9 @@ func TestUpgradeCosts(t *testing.T) {
 	}
 	composeUp()
 	client := &http.Client{Transport: &http.Transport{DisableKeepAlives: true}, Timeout: 500 * time.Millisecond}
-	n.authors.keepWriting(t, "ours", 20*time.Millisecond, posting(client, "http://"+n.home.Address+":7000"))
-	plain := newAuthors()
-	plain.keepWriting(t, "peer", 20*time.Millisecond, posting(client, "http://"+n.home.Address+":7001"))
+	n.authors.keepWriting("ours", 20*time.Millisecond, posting(client, n.url(n.appPort)))
+	plain := newAuthors(t, "r")
+	plain.keepWriting("peer", 20*time.Millisecond, posting(client, n.url(6000)))
 	downtime := func(a *authors, name string, upgrade func()) time.Duration {
 		await := func() {
 			now := time.Now()
@@ -101,11 +107,11 @@ func (n *notes) fill(size, files int) {
 	write := func(name string, size int) {
 		content := make([]byte, size)
 		_, _ = rand.Read(content) // it never fails
-		n.Check(os.WriteFile(n.volume()+"/"+name, content, 0o644))
+		n.Check(os.WriteFile(n.volume+"/"+name, content, 0o644))
 	}
 	write("table.new", size/2)
-	n.Check(os.Rename(n.volume()+"/table.new", n.volume()+"/table"))
-	n.Check(os.Mkdir(n.volume()+"/files", 0o755))
+	n.Check(os.Rename(n.volume+"/table.new", n.volume+"/table"))
+	n.Check(os.Mkdir(n.volume+"/files", 0o755))
 	for i := range files {
 		write(fmt.Sprint("files/", i), size/2/files)
 	}

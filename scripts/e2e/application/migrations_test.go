@@ -4,246 +4,128 @@ import (
 	"bytes"
 	"context"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"maps"
-	"math/rand/v2"
+	"net"
 	"net/http"
 	"os"
-	"os/exec"
 	"slices"
 	"strconv"
 	"strings"
-	"sync"
 	"testing"
 	"time"
 
 	v1 "github.com/google/go-containerregistry/pkg/v1"
 
-	"github.com/corebox-os/corebox/pkg/app/rollout"
 	"github.com/corebox-os/corebox/pkg/base/clock"
-	"github.com/corebox-os/corebox/pkg/model/entrance"
-	"github.com/corebox-os/corebox/pkg/model/project"
 	"github.com/corebox-os/corebox/pkg/testbed/need"
 	"github.com/corebox-os/corebox/scripts/internal/lab"
 	"github.com/corebox-os/corebox/scripts/internal/sequence"
 )
 
-// notesProject has a service with data, and one in front of it that never changes.
-const notesProject = `
-x-corebox: {settle: 0s}
-services:
-  db:
-    image: registry.test/notebook:%[1]d
-    restart: always
-    ports: ["0.0.0.0:7000:7000"]
-    volumes: [data:/data]
-    healthcheck: {test: [CMD, notebook, send], interval: %[2]s}
-    deploy: {placement: {constraints: [node.hostname == %[3]s]}}
-    x-corebox: {%[4]s}
-  web:
-    image: registry.test/notebook:1
-    command: [notebook, front]
-    restart: always
-    ports: ["0.0.0.0:8080:7000"]
-    deploy: {placement: {constraints: [node.hostname == %[3]s]}}
-    x-corebox: {%[5]s}
-  report:
-    image: registry.test/notebook:1
-    command: [notebook, send, of-the-job]
-    deploy: {placement: {constraints: [node.hostname == %[3]s]}}
-    x-corebox: {schedule: "0 0 29 2 *"}
-volumes: {data: }
-`
-
 const (
 	// clientPatience is longer than the proxy holds a request.
 	clientPatience = 30 * time.Second
-	// upgradePatience is for a node to finish an upgrade, and for all clients to get in again.
-	upgradePatience = 3 * time.Minute
-	// upgradeTimeout is shorter than a slow migration.
-	upgradeTimeout = "15s"
+	// clientPause is between two writes of a client.
+	clientPause = 200 * time.Millisecond
 )
 
 // TestAFailedUpgradeLosesNoWrite has a few fixed steps of TestUpgradesUnderWriters, without the proxy.
 func TestAFailedUpgradeLosesNoWrite(t *testing.T) {
 	need.Programs(t, "/usr/bin/restic")
 	sequence.Replay(t, func(t *testing.T) sequence.World {
-		o := newNotesCluster(t, 1)
+		o := newNotesNodes(t, 1)
 		o.push("restic/restic:0.18.1", o.layer(nil, "/usr/bin/restic"), v1.Config{})
 		o.Check(os.Mkdir(o.Nodes[0].Dir+"/var/snapshots", 0o700))
-		return newNotes(o, o.Nodes[0], "/var/snapshots", nil)
+		return newShelf(o, o.Nodes[0], "/var/snapshots")
 	}, `
-		upgrade broken power migrating 500
-		upgrade good
+		notes new checked
+		notes upgrade broken; notes power migrating 500
+		notes upgrade good
 	`)
 }
 
-// Notes is an application that clients write to all the time.
-//
-// A step is "upgrade MIGRATION", with the kinds of testdata/notebook. "ACCIDENT MOMENT MILLISECONDS" may follow, for something that
-// happens that long after a moment of the upgrade. An accident can also be a step of its own.
+// Notes is an application of testdata/notebook that clients write to all the time, and the oracle for it.
 type notes struct {
-	*operator
-	sequence.Outcome
-	home    *lab.Node
-	dir     string
-	layer   v1.Layer
-	authors *authors
-	sites   [2]string // x-corebox of db and of web
+	*shelf
+	name, dir        string
+	shape            shape
+	appPort, webPort int
+	mailbox          string // its URL
+	volume           string // the directory with the data, as the test sees it
+	authors, mail    *authors
 
-	checkInterval   string
 	pushed, serving int      // versions
-	served          []string // the versions that have ever been in effect
+	served          []string // the versions that have ever been in effect, in their order
+	hasEnded        bool     // after a violation
 }
 
-func newNotesCluster(t *testing.T, nodes int) *operator {
-	o := &operator{binary: need.Build(t) + "/corebox", site: newSite(lab.New(t))}
-	for range nodes {
-		o.addNode()
+// newNotes writes the first version, and does not deploy it.
+func (s *shelf) newNotes(name string, shape shape) *notes {
+	s.created++
+	n := &notes{
+		shelf: s, name: name, dir: s.Dir + "/" + name, shape: shape, appPort: 7000 + s.created, webPort: 8000 + s.created,
+		authors: newAuthors(s.T, "r"), mail: newAuthors(s.T, "m"), serving: 1, served: []string{"1"},
 	}
-	o.Boot()
-	o.FormCluster(1)
-	o.Nodes[0].Await("", "nodectl settings --heartbeat 10s") // a busy host must not make a node count as down
-	o.Nodes[0].Await("", "rm -rf /var/credentials; nodectl credentials workstation --role operator --dir /var/credentials")
-	o.Nodes[0].AwaitLines(nodes, `\bhealthy`, "nodectl nodes")
-	return o
-}
-
-// newNotes takes the destination of the backups, and the transport of a visitor if there is a proxy.
-func newNotes(o *operator, home *lab.Node, destination string, visitor *http.Transport) *notes {
-	n := &notes{operator: o, home: home, dir: o.Dir + "/notes", authors: newAuthors(), checkInterval: "1s", serving: 1, served: []string{"1"}}
-	if visitor != nil {
-		n.sites = [2]string{`https: "first.test:7000"`, `https: "second.test:7000"`}
+	for _, service := range []string{"app", "web"} {
+		s.PointDNS(service+"."+name+".test", s.Nodes[0].Address)
 	}
-	o.Host("env", "CGO_ENABLED=0", "go", "build", "-ldflags=-s", "-o", o.Dir+"/notebook", "./testdata/notebook")
-	n.layer = o.layer(map[string]string{"notebook": o.Dir + "/notebook"})
+	if shape.Has(fetching) {
+		listener, err := net.Listen("tcp", lab.Gateway+":0")
+		s.Check(err)
+		box := &mailbox{}
+		s.Serve(listener, box)
+		n.mailbox = "http://" + listener.Addr().String()
+		n.mail.keepWriting("worker", clientPause, box.send)
+	}
 	n.release("good")
-	o.Write(o.Dir+"/password", "of-the-whole-cluster")
-	o.appctl(o.Dir, "backups", destination, "--password-file", "password", "--schedule", "0 0 29 2 *", "--no-backup", "--yes")
-	o.appctl(n.dir, "deploy", "--yes")
-
-	n.connect("db", &http.Transport{}, "http://"+home.Address+":7000")
-	n.connect("web", &http.Transport{}, "http://"+home.Address+":8080")
-	if visitor != nil {
-		n.connect("proxy to db", visitor, "https://first.test")
-		n.connect("proxy to web", visitor, "https://second.test")
-	}
-	o.Check(n.settle())
-	n.authors.review()
 	return n
 }
 
+// open follows the first deploy. It finds the data, and starts the clients.
+func (n *notes) open() {
+	keeper := "app"
+	if n.shape.HasDatabase() {
+		keeper = "db"
+	}
+	n.volume = n.home.Dir + n.home.Run(fmt.Sprintf(`realpath "$(docker inspect -f '{{(index .Mounts 0).Source}}' %s-%s-1)"`, n.name, keeper))
+	if n.shape.Has(crowded) {
+		n.writeAttachments()
+	}
+	ports := map[string]int{"web": n.webPort}
+	if !n.shape.Has(inner) {
+		ports["app"] = n.appPort
+	}
+	for service, port := range ports {
+		n.connect(service, &http.Transport{}, n.url(port))
+		if n.shape.Has(proxied) {
+			n.connect("proxy to "+service, n.visitor, "https://"+service+"."+n.name+".test")
+		}
+	}
+}
+
+func (n *notes) url(port int) string { return fmt.Sprint("http://", n.home.Address, ":", port) }
+
 // connect starts three clients: with a connection for each request, with keep-alive, and with a stream.
 func (n *notes) connect(name string, transport *http.Transport, url string) {
-	const pause = 100 * time.Millisecond
 	fresh, kept := transport.Clone(), transport.Clone()
 	fresh.DisableKeepAlives, kept.DisableKeepAlives = true, false
-	n.authors.keepWriting(n.T, name, pause, posting(&http.Client{Transport: fresh, Timeout: clientPatience}, url))
-	n.authors.keepWriting(n.T, name+", keep-alive", pause, posting(&http.Client{Transport: kept, Timeout: clientPatience}, url))
-	n.authors.keepWriting(n.T, name+", stream", pause, streaming(kept, url))
+	n.authors.keepWriting(name, clientPause, posting(&http.Client{Transport: fresh, Timeout: clientPatience}, url))
+	n.authors.keepWriting(name+", keep-alive", clientPause, posting(&http.Client{Transport: kept, Timeout: clientPatience}, url))
+	n.authors.keepWriting(name+", stream", clientPause, streaming(kept, url))
 }
 
-// release publishes the next version, and names it in the Compose file.
-func (n *notes) release(migration string) {
-	n.pushed++
-	config := v1.Config{Cmd: []string{"notebook"}, Env: []string{fmt.Sprint("VERSION=", n.pushed), "MIGRATION=" + migration}}
-	n.push(fmt.Sprint("registry.test/notebook:", n.pushed), n.layer, config)
-	n.Write(n.dir+"/compose.yaml", fmt.Sprintf(notesProject, n.pushed, n.checkInterval, n.home.Name, n.sites[0], n.sites[1]))
-}
-
-func (n *notes) Next(random *rand.Rand) string {
-	one := func(words string) string {
-		all := strings.Fields(words)
-		return all[random.IntN(len(all))]
-	}
-	upgrade := "upgrade " + one("good good good slow crash crash broken broken hang")
-	accident := one("power power power interrupt interrupt helper boxd noded backup restart exec job")
-	switch random.IntN(8) {
-	case 0:
-		return one("power backup restart exec job")
-	case 1, 2:
-		return upgrade
-	}
-	return fmt.Sprint(upgrade, " ", accident, " ", one("closing migrating migrating returning opening"), " ", one("0 0 100 500 2000"))
-}
-
-func (n *notes) Do(step string) error {
-	words := strings.Fields(step)
-	if words[0] == "upgrade" {
-		return n.upgrade(words[1], words[2:])
-	}
-	n.cause(words[0], nil)
-	if err := n.settle(); err != nil {
-		return err
-	}
-	return n.judge(n.serving)
-}
-
-func (n *notes) upgrade(migration string, accident []string) error {
-	old, isSound := n.serving, migration == "good" || migration == "slow"
-	n.release(migration)
-	output, hasHappened, failure := n.deploy(accident)
-	n.T.Logf("version %d (%v):\n%s", n.pushed, failure, output)
-	if err := n.settle(); err != nil {
-		return err
-	}
-	isHarmless := !hasHappened || slices.Contains([]string{"interrupt", "backup", "exec", "job"}, accident[0])
-	isInterrupted := hasHappened && accident[0] == "interrupt"
-	isWatched := isHarmless && !isInterrupted
-	allowed := []int{old}
-	switch {
-	case isSound && (isHarmless || failure == nil):
-		allowed = []int{n.pushed}
-	case isSound:
-		allowed = []int{old, n.pushed}
-	}
-	if err := n.judge(allowed...); err != nil {
-		return err
-	}
-	n.Count("upgrade "+migration, true)
-	if hasHappened {
-		n.Count(accident[0]+" in an upgrade", true)
-	}
-	switch {
-	case failure == nil && !isSound, failure != nil && isSound && isWatched:
-		return sequence.Violated("wrong exit code", output)
-	case n.serving == n.pushed && strings.Contains(output, "halted, because"):
-		return sequence.Violated("the version that has failed serves", output)
-	case !isSound && isWatched && !strings.Contains(output, fmt.Sprintf("migration %d is halfway", n.pushed)):
-		return sequence.Violated("no output of the failed version", output)
-	}
-	return nil
-}
-
-// deploy runs the command, and has an accident if its moment comes.
-func (n *notes) deploy(accident []string) (_ string, hasHappened bool, failure error) {
-	var output bytes.Buffer
-	cmd := n.commandIn(n.dir, "appctl", "deploy", "--timeout", upgradeTimeout)
-	cmd.Stdout, cmd.Stderr = &output, &output
-	n.Check(cmd.Start())
-	ctx, exited := context.WithCancel(n.T.Context())
-	var waiter sync.WaitGroup
-	waiter.Go(func() {
-		failure = cmd.Wait()
-		exited()
-	})
-	if len(accident) > 0 && n.awaitMoment(ctx, accident[1]) {
-		delay, err := strconv.Atoi(accident[2])
-		n.Check(err)
-		time.Sleep(time.Duration(delay) * time.Millisecond) // it is the step's own
-		n.cause(accident[0], cmd)
-		hasHappened = true
-	}
-	stuck := time.AfterFunc(2*upgradePatience, func() { _ = cmd.Process.Kill() }) // settle then says what is wrong
-	defer stuck.Stop()
-	waiter.Wait()
-	return output.String(), hasHappened, failure
+func (n *notes) end() {
+	n.hasEnded = true
+	n.authors.leave()
+	n.mail.leave()
 }
 
 // awaitMoment reports whether a moment has come before ctx has ended. "returning" is when the earlier data is in place again.
 func (n *notes) awaitMoment(ctx context.Context, moment string) bool {
 	isMigrated := func() bool {
-		schema, _ := os.ReadFile(n.volume() + "/schema") // it is missing during a swap
+		schema, _ := os.ReadFile(n.volume + "/schema") // it is missing during a swap
 		return strings.TrimPrefix(string(schema), "dirty ") != strconv.Itoa(n.serving)
 	}
 	conditions := map[string][]func() bool{
@@ -262,51 +144,14 @@ func (n *notes) awaitMoment(ctx context.Context, moment string) bool {
 	return true
 }
 
-func (n *notes) volume() string { return n.home.Dir + "/var/lib/boxd/volumes/notes_data/_data" }
-
+// isClosed only times the accidents. No verdict depends on it.
 func (n *notes) isClosed() bool {
-	return entrance.IsClosed(project.Local{Root: n.home.Dir, Group: "notes"})
+	_, err := os.Stat(n.home.Dir + "/var/lib/corebox/compose/" + n.name + "/entrance")
+	return err == nil
 }
 
-// cause takes the deploy that is under way, if any. The commands may fail, or wait for the upgrade.
-func (n *notes) cause(accident string, deploy *exec.Cmd) {
-	appctl := func(args ...string) (string, error) {
-		output, err := n.commandIn(n.dir, append([]string{"appctl"}, args...)...).CombinedOutput()
-		n.T.Logf("appctl %q (%v):\n%s", args, err, output)
-		if deploy == nil {
-			n.Check(err)
-		}
-		return string(output), err
-	}
-	switch accident {
-	case "power":
-		n.home.CutPower()
-		n.home.PowerOn()
-	case "interrupt":
-		_ = deploy.Process.Kill() // it may have exited
-	case "helper": // it is the process that has the group's lock open
-		n.home.Run(`for p in /proc/[0-9]*; do if ls -l $p/fd 2>/dev/null | grep -q '/compose/notes/lock$'; then kill -9 ${p#/proc/}; fi; done; true`)
-	case "boxd", "noded":
-		n.home.Run("systemctl kill --signal KILL --kill-whom main " + accident)
-	case "backup", "restart":
-		_, _ = appctl(accident) // the oracle judges what it has done
-	case "job":
-		output, err := appctl("run-job", "report")
-		if err == nil && strings.Contains(output, fmt.Sprintf("%s: %d\n", n.home.Name, n.pushed)) {
-			n.authors.acknowledge("of-the-job", strconv.Itoa(n.pushed))
-		}
-	case "exec":
-		_ = n.authors.write(n.T.Context(), func(_ context.Context, record string) (string, error) { // then nothing is acknowledged
-			output, err := n.commandIn(n.dir, "appctl", "exec", "web", "notebook", "send", record).Output()
-			return string(output), err
-		})
-	default:
-		n.T.Fatalf("%q is no accident", accident)
-	}
-}
-
-// settle waits until the rollout has ended, and then until each client has got in.
-func (n *notes) settle() error {
+// settle waits until the rollout has ended, and then until each client has got in. The rollout must end by the deadline.
+func (n *notes) settle(deadline time.Time) error {
 	var endedAt time.Time
 	check := func() error {
 		if err := n.isAtRest(); err != nil {
@@ -316,73 +161,114 @@ func (n *notes) settle() error {
 		if endedAt.IsZero() {
 			endedAt = time.Now()
 		}
-		return n.authors.haveWrittenSince(endedAt)
+		return errors.Join(n.authors.haveWrittenSince(endedAt), n.mail.haveWrittenSince(endedAt))
 	}
-	for deadline := time.Now().Add(upgradePatience); ; time.Sleep(300 * time.Millisecond) {
+	for ; ; time.Sleep(300 * time.Millisecond) {
 		err := check()
 		if err == nil {
 			return nil
 		}
-		if time.Now().After(deadline) {
-			log, _ := n.home.Try("appctl status -p notes; docker ps -a; journalctl -n 100 --no-pager -u noded -u boxd") // as much as there is
+		if time.Now().After(deadline) && time.Since(endedAt) > clientPatience/3 {
+			log, _ := n.home.Try(fmt.Sprintf("appctl status -p %s; docker ps -a | grep %[1]s-; journalctl --no-pager -u noded -u boxd | grep %[1]s | tail -n 30", n.name)) // as much as there is
 			return sequence.Violated("not open again", err.Error()+"\n"+log)
 		}
 	}
 }
 
 func (n *notes) isAtRest() error {
-	if n.isClosed() {
-		return fmt.Errorf("the entrance is closed on %s", n.home.Name)
-	}
 	output, err := n.command("group", "list", "-o", "json").Output()
-	var groups []struct {
-		Name  string
-		Phase rollout.Phase
-	}
+	var groups []struct{ Name, Phase string }
 	if json.Unmarshal(output, &groups) != nil {
 		return fmt.Errorf("cannot list the groups: %v", err)
 	}
 	for _, g := range groups {
-		if g.Phase != rollout.Done && g.Phase != rollout.Reverted {
-			return fmt.Errorf("the rollout of %s is %s", g.Name, g.Phase)
+		if g.Name == n.name && g.Phase != "done" && g.Phase != "reverted" {
+			return fmt.Errorf("the rollout is %s", g.Phase)
 		}
 	}
 	return nil
 }
 
-// judge takes the versions that may serve now.
-func (n *notes) judge(allowed ...int) error {
-	receipts := n.authors.acknowledged() // BEFORE the records are read
-	page, err := call(n.T.Context(), &http.Client{Timeout: clientPatience}, http.MethodGet, "http://"+n.home.Address+":7000/records")
+// list returns the version that serves, and the records on one of its pages.
+func (n *notes) list(page string) (version string, records []string, err error) {
+	text, err := call(n.T.Context(), &http.Client{Timeout: clientPatience}, http.MethodGet, n.url(n.webPort)+page)
 	if err != nil {
-		return sequence.Violated("broken version", err.Error())
+		return "", nil, sequence.Violated("broken version", page+": "+err.Error())
 	}
-	lines := strings.Fields(page)
-	n.serving, err = strconv.Atoi(lines[0])
+	version, text, _ = strings.Cut(text, "\n")
+	return version, strings.Fields(text), nil
+}
+
+// judge takes the versions that may serve now, and returns all violations.
+func (n *notes) judge(allowed ...int) error {
+	version, _, err := n.list("/records")
+	if err != nil {
+		return err
+	}
+	n.serving, err = strconv.Atoi(version)
 	n.Check(err)
 	if !slices.Contains(allowed, n.serving) {
 		return sequence.Violated("wrong version", fmt.Sprintf("%d serves, and not one of %v", n.serving, allowed))
 	}
-	n.served = append(n.served, lines[0])
-	stored := map[string]bool{}
-	for _, record := range lines[1:] {
-		stored[record] = true
+	n.served = slices.Compact(append(n.served, version))
+
+	receipts := n.authors.acknowledged()
+	violations := []error{n.judgeClients(receipts), n.mustList("/records", "lost write", receipts), n.mustList("/mail", "lost mail", n.mail.acknowledged())}
+	if n.shape.Has(unmounted) { // a new version begins a new journal, as with Docker
+		maps.DeleteFunc(receipts, func(_, by string) bool { return by != version })
+		violations = append(violations, n.mustList("/journal", "lost file in no mount", receipts))
 	}
+	if n.shape.Has(crowded) {
+		violations = append(violations, n.judgeAttachments())
+	}
+	return errors.Join(violations...)
+}
+
+// mustList takes the receipts, which its caller has read BEFORE the page.
+func (n *notes) mustList(page, kind string, receipts map[string]string) error {
+	_, records, err := n.list(page)
+	if err != nil {
+		return err
+	}
+	lost := maps.Clone(receipts)
+	for _, record := range records {
+		delete(lost, record)
+	}
+	if len(lost) > 0 {
+		versions := slices.Compact(slices.Sorted(maps.Values(lost)))
+		return sequence.Violated(kind, fmt.Sprintf("%s of the version %d lacks %d of %d records, which the versions %v have acknowledged", page, n.serving, len(lost), len(receipts), versions))
+	}
+	return nil
+}
+
+func (n *notes) judgeClients(receipts map[string]string) error {
 	for record, version := range receipts {
-		switch {
-		case !slices.Contains(n.served, version):
+		if !slices.Contains(n.served, version) {
 			return sequence.Violated("early client", fmt.Sprintf("the version %s has acknowledged %s, and was taken back", version, record))
-		case !stored[record]:
-			return sequence.Violated("lost write", fmt.Sprintf("the version %s has acknowledged %s, and %d lacks it", version, record, n.serving))
 		}
 	}
-	ways := n.authors.review()
-	for _, name := range slices.Sorted(maps.Keys(ways)) {
-		n.T.Logf("%s: waited for %v, and got the statuses %v", name, ways[name].longest.Round(10*time.Millisecond), ways[name].statuses)
-		if ways[name].isRude {
-			return sequence.Violated("503 without Retry-After", name)
+	var longest time.Duration
+	for name, way := range n.authors.review() {
+		if way.isRude {
+			return sequence.Violated("503 without Retry-After", fmt.Sprint(name, " got the statuses ", way.statuses))
+		}
+		longest = max(longest, way.longest)
+	}
+	n.T.Logf("%s: version %d serves, %d records are acknowledged, and a client has waited for %v", n.name, n.serving, len(receipts), longest.Round(10*time.Millisecond))
+	return nil
+}
+
+// judgeAttachments expects a line in each from every migration that has lasted.
+func (n *notes) judgeAttachments() error {
+	var lines []byte
+	for _, version := range n.served[1:] {
+		lines = fmt.Appendln(lines, version)
+	}
+	for i := range attachments {
+		found, err := os.ReadFile(n.attachmentPath(i))
+		if !bytes.Equal(found, append(attachment(i), lines...)) {
+			return sequence.Violated("wrong attachment", fmt.Sprintf("number %d has %d bytes, and ends in %q (%v)", i, len(found), found[max(0, len(found)-10):], err))
 		}
 	}
-	n.T.Logf("version %d has all %d acknowledged records", n.serving, len(receipts))
 	return nil
 }

@@ -5,7 +5,7 @@ set -eu
 mount --make-rprivate /
 mount --bind "$1" root
 mount -t overlay overlay -o "lowerdir=$1/etc,upperdir=etc,workdir=work" root/etc
-mount --bind var root/var
+mount --rbind var root/var # with the data disks that a test has mounted there
 mount -t tmpfs -o mode=755 tmpfs root/run
 shift
 

@@ -1,12 +1,14 @@
 // Notebook is the application of the tests of upgrades. POST /RECORD stores a record, and GET /records lists all.
-// Each response begins with the image's VERSION.
+// GET /mail lists what the worker has stored, and GET /journal what this container has. Each response begins with the image's VERSION.
 //
-// A version migrates the data before it listens. MIGRATION says how: "good", "slow", or one of the three that first destroy
-// records: "crash", "hang" and "broken". A broken version fails its page, and still acknowledges writes.
+// A version migrates the data before it listens. MIGRATION says how: "good", "slow", or one of the four that first destroy
+// records: "crash", "late", "hang" and "broken". A broken version fails its page, and still acknowledges writes.
 //
-//	notebook               serves the data in /data
-//	notebook front         passes requests on to the service db, and repeats them for as long as that is away
-//	notebook send RECORD   sends a record to the service db; without one, it is the health check
+//	notebook               serves the data in /data or, with STORAGE=remote, that of the service db
+//	notebook database      is that service
+//	notebook front         passes requests on to the service app, and repeats them for as long as that is away
+//	notebook fetch URL     stores the messages of a mailbox, and acknowledges each
+//	notebook send RECORD   sends a record to the service app; without one, it is the health check
 package main
 
 import (
@@ -20,6 +22,7 @@ import (
 	"net/http"
 	"os"
 	"os/signal"
+	"path/filepath"
 	"strings"
 	"sync"
 	"syscall"
@@ -29,22 +32,37 @@ import (
 const (
 	records = "/data/records"
 	schema  = "/data/schema"
-	table   = "/data/table" // if it exists, each record also changes a page of it
+	mail    = "/data/mail"
+	journal = "/app/data/journal.sqlite" // in no mount
+	table   = "/data/table"              // if it exists, each record also changes a page of it
 )
 
 var version, migration = os.Getenv("VERSION"), os.Getenv("MIGRATION")
 
+var (
+	// isInner says that only the front is published. It has a page of its own, and the application has a port for control.
+	isInner    = os.Getenv("INNER") == "true"
+	hasJournal = os.Getenv("JOURNAL") == "true"
+)
+
 func main() {
 	switch {
 	case len(os.Args) == 1:
+		if isInner {
+			go func() { log.Fatal(http.ListenAndServe(":9100", http.NotFoundHandler())) }()
+		}
 		migrate()
 		serve(store)
+	case os.Args[1] == "database":
+		log.Fatal(http.ListenAndServe(":5432", http.HandlerFunc(serveFile)))
 	case os.Args[1] == "front":
 		serve(passOn)
+	case os.Args[1] == "fetch":
+		fetch(os.Args[2])
 	case len(os.Args) == 2:
 		must(ask(http.MethodGet, "http://localhost:7000/"))
 	default:
-		fmt.Print(must(ask(http.MethodPost, "http://db:7000/"+os.Args[2])))
+		fmt.Print(must(ask(http.MethodPost, "http://app:7000/"+os.Args[2])))
 	}
 }
 
@@ -59,28 +77,28 @@ func check(err error) {
 	}
 }
 
-func write(name string, mode int, text string) {
-	file := must(os.OpenFile(name, os.O_WRONLY|os.O_CREATE|os.O_SYNC|mode, 0o644))
-	must(file.WriteString(text))
-	check(file.Close())
-}
-
 // migrate works in place, as most applications do. No version starts on data that another has left half migrated.
 func migrate() {
-	found, _ := os.ReadFile(schema) // it is missing at first
-	if string(found) == version {
+	found := read(schema)
+	if found == version {
 		return
 	}
-	if strings.HasPrefix(string(found), "dirty") {
+	if strings.HasPrefix(found, "dirty") {
 		log.Fatalf("version %s finds a %s schema", version, found)
 	}
 	write(schema, os.O_TRUNC, "dirty "+version)
-	text, _ := os.ReadFile(records) // likewise
-	write(records, os.O_TRUNC, string(text[:len(text)/2]))
+	text := read(records)
+	write(records, os.O_TRUNC, text[:len(text)/2])
 	changePage()
+	for name := range strings.FieldsSeq(read("/data/attachment-*")) {
+		write(name, os.O_APPEND, version+"\n")
+	}
 	log.Printf("migration %s is halfway", version)
 	switch migration {
 	case "crash":
+		os.Exit(1)
+	case "late":
+		time.Sleep(8 * time.Second)
 		os.Exit(1)
 	case "hang":
 		time.Sleep(time.Hour)
@@ -89,10 +107,10 @@ func migrate() {
 			write("/data/index", os.O_APPEND, strings.Repeat(rand.Text(), 4000))
 			log.Print("indexing")
 		}
-		check(os.Remove("/data/index"))
+		write("/data/index", os.O_TRUNC, "")
 	}
 	if migration != "broken" {
-		write(records, os.O_APPEND, string(text[len(text)/2:]))
+		write(records, os.O_APPEND, text[len(text)/2:])
 	}
 	write(schema, os.O_TRUNC, version)
 }
@@ -152,17 +170,28 @@ func store(method, path string) (string, error) {
 	case method == http.MethodPost:
 		write(records, os.O_APPEND, "\n"+path[1:])
 		changePage()
+		if hasJournal {
+			check(os.MkdirAll(filepath.Dir(journal), 0o755))
+			writeFile(journal, os.O_APPEND, "\n"+path[1:])
+		}
 	case migration == "broken":
 		return "", fmt.Errorf("version %s cannot show its page", version)
 	case path == "/records":
-		return version + "\n" + string(must(os.ReadFile(records))), nil
+		return version + "\n" + read(records), nil
+	case path == "/mail":
+		return version + "\n" + read(mail), nil
+	case path == "/journal":
+		return version + "\n" + readFile(journal), nil
 	}
 	return version + "\n", nil
 }
 
 func passOn(method, path string) (response string, err error) {
+	if isInner && path == "/" {
+		return "the front\n", nil
+	}
 	for end := time.Now().Add(time.Minute); time.Now().Before(end); time.Sleep(50 * time.Millisecond) {
-		response, err = ask(method, "http://db:7000"+path)
+		response, err = ask(method, "http://app:7000"+path)
 		if err == nil || method == http.MethodGet {
 			break
 		}
@@ -170,9 +199,22 @@ func passOn(method, path string) (response string, err error) {
 	return response, err
 }
 
-func ask(method, url string) (string, error) {
-	client := http.Client{Timeout: 2 * time.Second}
-	response, err := client.Do(must(http.NewRequest(method, url, nil)))
+func fetch(mailbox string) {
+	for ; ; time.Sleep(100 * time.Millisecond) {
+		message, err := ask(http.MethodGet, mailbox)
+		if err != nil || message == "" {
+			continue
+		}
+		write(mail, os.O_APPEND, "\n"+message)
+		_, _ = ask(http.MethodPost, mailbox+"/"+message+"/"+version) // then the message comes again
+	}
+}
+
+func ask(method, url string) (string, error) { return send(method, url, "") }
+
+func send(method, url, text string) (string, error) {
+	client := http.Client{Timeout: 5 * time.Second}
+	response, err := client.Do(must(http.NewRequest(method, url, strings.NewReader(text))))
 	if err != nil {
 		return "", err
 	}
