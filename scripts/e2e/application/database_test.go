@@ -101,7 +101,7 @@ func (d *database) pushPostgres() {
 		programs = append(programs, postgres+"/"+file)
 	}
 	d.push("postgres:15", d.layer(map[string]string{"entrypoint": "testdata/postgres.sh"}, programs...), v1.Config{
-		Cmd: []string{"entrypoint"}, StopSignal: "SIGINT", Env: []string{"PATH=/usr/local/bin:/usr/bin:/bin:" + postgres + "/bin"},
+		Cmd: []string{"entrypoint"}, Env: []string{"PATH=/usr/local/bin:/usr/bin:/bin:" + postgres + "/bin"},
 	})
 }
 

@@ -149,17 +149,22 @@ func (s *site) databaseLayer(entrypoint, patterns string, prefixes ...string) v1
 	return s.layerOf(archive)
 }
 
-// pushPostgresVersion pushes postgres:17 or postgres:18, with pgvector, and the variables and the volume of the official image.
+// pushPostgresVersion pushes postgres:17 or postgres:18, with pgvector, and the variables of the official image.
 func (s *site) pushPostgresVersion(major int) {
 	prefix := s.conda("postgresql=" + map[int]string{17: "17.10", 18: "18.6"}[major] + "+pgvector")
-	volume, data := "/var/lib/postgresql/data", "/var/lib/postgresql/data"
+	s.pushPostgresOf(prefix, major)
+}
+
+// pushPostgresOf takes the directory of conda-forge's package.
+func (s *site) pushPostgresOf(prefix string, major int) {
+	data := "/var/lib/postgresql/data"
 	if major >= 18 {
-		volume, data = "/var/lib/postgresql", fmt.Sprintf("/var/lib/postgresql/%d/docker", major)
+		data = fmt.Sprintf("/var/lib/postgresql/%d/docker", major)
 	}
 	layer := s.databaseLayer("testdata/postgres.sh", `bin/postgres bin/initdb bin/pg_ctl bin/pg_isready bin/pg_dump* bin/psql lib/plpgsql.so
 		lib/dict_snowball.so share/*.* lib/vector.so share/extension/plpgsql* share/extension/vector* share/timezonesets share/tsearch_data share/zoneinfo/UTC`, prefix)
 	s.push(fmt.Sprintf("postgres:%d", major), layer, v1.Config{
-		Entrypoint: []string{"docker-entrypoint.sh"}, Cmd: []string{"postgres"}, Volumes: map[string]struct{}{volume: {}}, StopSignal: "SIGINT",
+		Entrypoint: []string{"docker-entrypoint.sh"}, Cmd: []string{"postgres"},
 		Env: append(pathWith(prefix), fmt.Sprint("PG_MAJOR=", major), "PGDATA="+data),
 	})
 }

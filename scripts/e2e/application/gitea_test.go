@@ -24,12 +24,12 @@ func (g gitea) pushImages() (old, upgraded string) {
 		bin := g.conda("gitea="+version) + "/bin"
 		layer := g.layer(map[string]string{"entrypoint": "testdata/gitea/gitea.sh"}, bin+"/gitea", bin+"/git", bin+"/git-receive-pack", bin+"/git-upload-pack", "/usr/bin/env", "/usr/bin/bash")
 		g.push("gitea/gitea:"+version, layer, v1.Config{
-			Cmd: []string{"entrypoint", "web"}, Volumes: map[string]struct{}{"/data": {}}, Env: []string{"PATH=/usr/local/bin:/usr/bin:/bin:" + bin},
+			Cmd: []string{"entrypoint", "web"}, Env: []string{"PATH=/usr/local/bin:/usr/bin:/bin:" + bin},
 		})
 	}
 	psql := g.conda("postgresql=17.10+pgvector") + "/bin/psql"
 	g.push("gitea/gitea:bad", g.layer(map[string]string{"migrate": "testdata/gitea/migrate.sh"}, psql), v1.Config{
-		Cmd: []string{"migrate", psql}, Volumes: map[string]struct{}{"/data": {}},
+		Cmd: []string{"migrate", psql},
 	})
 	return "1.25.4", "1.25.5"
 }

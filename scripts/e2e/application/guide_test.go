@@ -95,7 +95,7 @@ func (r *guideReader) prepare() {
 		bin := r.conda("gitea="+version) + "/bin"
 		scripts := map[string]string{"entrypoint": "testdata/guide/entrypoint.sh", "gitea": "testdata/guide/gitea.sh"}
 		r.push("gitea/gitea:"+version, r.layer(scripts, bin+"/gitea", bin+"/git", "/usr/bin/env", "/usr/bin/bash"), v1.Config{
-			Cmd: []string{"entrypoint"}, Volumes: map[string]struct{}{"/data": {}}, Env: []string{"PATH=/usr/local/bin:/usr/bin:/bin:" + bin, "GITEA_PROGRAM=" + bin + "/gitea"},
+			Cmd: []string{"entrypoint"}, Env: []string{"PATH=/usr/local/bin:/usr/bin:/bin:" + bin, "GITEA_PROGRAM=" + bin + "/gitea"},
 		})
 	}
 }

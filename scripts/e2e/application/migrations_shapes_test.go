@@ -117,14 +117,6 @@ func (s *site) pushNotebook() v1.Layer {
 	return layer
 }
 
-func setOf(keys ...string) map[string]struct{} {
-	set := map[string]struct{}{}
-	for _, key := range keys {
-		set[key] = struct{}{}
-	}
-	return set
-}
-
 func (n *notes) image() string {
 	if n.shape.Has(following) {
 		return "registry.test/" + n.name + ":latest"

@@ -104,6 +104,7 @@ func (s *site) push(reference string, layer v1.Layer, config v1.Config) {
 }
 
 func (s *site) pushLayers(reference string, config v1.Config, layers ...v1.Layer) {
+	config = asOfficial(reference, config)
 	if !slices.ContainsFunc(config.Env, func(variable string) bool { return strings.HasPrefix(variable, "PATH=") }) {
 		config.Env = append(config.Env, "PATH=/usr/local/bin:/usr/bin:/bin")
 	}

@@ -57,7 +57,7 @@ func (s *shop) pushImages() {
 	for _, file := range []string{"bin/postgres", "bin/initdb", "bin/pg_isready", "lib/plpgsql.so", "lib/dict_snowball.so"} {
 		programs = append(programs, postgres+"/"+file)
 	}
-	s.push("postgres:15", s.layer(map[string]string{"entrypoint": "testdata/postgres.sh"}, programs...), v1.Config{Cmd: []string{"entrypoint"}, StopSignal: "SIGINT", Env: []string{path}})
+	s.push("postgres:15", s.layer(map[string]string{"entrypoint": "testdata/postgres.sh"}, programs...), v1.Config{Cmd: []string{"entrypoint"}, Env: []string{path}})
 	s.push("caddy:2", s.layer(nil, "/usr/bin/caddy"), v1.Config{Cmd: strings.Fields("caddy run --config /etc/caddy/Caddyfile"), Env: []string{"XDG_DATA_HOME=/data"}})
 	s.Host("go", "build", "-o", s.Dir+"/app", "./testdata/app")
 	app := s.layer(map[string]string{"app": s.Dir + "/app"}, postgres+"/bin/psql")

@@ -27,17 +27,12 @@ type wordpress struct{ *owner }
 func (w wordpress) pushImages() (old, upgraded string) {
 	web := w.layer(map[string]string{"entrypoint": "testdata/wordpress/wordpress.sh", "migrate": "testdata/wordpress/migrate.sh"})
 	db := w.layer(map[string]string{"entrypoint": "testdata/wordpress/mariadb.sh"})
-	config := func(volume, signal string) v1.Config {
-		return v1.Config{
-			Cmd: []string{"entrypoint"}, Volumes: map[string]struct{}{volume: {}}, StopSignal: signal,
-			Env: []string{"PATH=/usr/local/bin:/usr/sbin:/usr/bin:/bin"},
-		}
-	}
+	config := v1.Config{Cmd: []string{"entrypoint"}, Env: []string{"PATH=/usr/local/bin:/usr/sbin:/usr/bin:/bin"}}
 	for _, age := range []string{"old", "new"} {
-		w.pushLayers("wordpress:"+age, config("/var/www/html", "SIGWINCH"), web, w.debian(age, wordpressPackages))
-		w.pushLayers("mariadb:"+age, config("/var/lib/mysql", ""), db, w.debian(age, mariadbPackages))
+		w.pushLayers("wordpress:"+age, config, web, w.debian(age, wordpressPackages))
+		w.pushLayers("mariadb:"+age, config, db, w.debian(age, mariadbPackages))
 	}
-	bad := config("/var/www/html", "SIGWINCH")
+	bad := config
 	bad.Cmd = []string{"migrate"}
 	w.pushLayers("wordpress:bad", bad, web, w.debian("old", mariadbPackages), w.debian("old", wordpressPackages))
 	return "old", "new"

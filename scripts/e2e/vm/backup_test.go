@@ -106,6 +106,7 @@ func serveImagesForBackups(t *testing.T) int {
 	files = append(files, postgres+"/lib/plpgsql.so", postgres+"/lib/dict_snowball.so")
 	environment := []string{"PATH=/usr/bin:/bin:" + postgres + "/bin", "PGDATA=/var/lib/postgresql/data"}
 	config := v1.Config{Entrypoint: []string{"docker-entrypoint.sh"}, Cmd: []string{"postgres"}, StopSignal: "SIGINT", Env: environment}
+	config.Volumes, config.ExposedPorts = map[string]struct{}{"/var/lib/postgresql/data": {}}, map[string]struct{}{"5432/tcp": {}}
 	pushImage(t, address+"/postgres", config, root, files...)
 	return int(netip.MustParseAddrPort(address).Port())
 }

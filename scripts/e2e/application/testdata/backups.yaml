@@ -20,17 +20,20 @@ services:
   # It saves its rows only when it stops, so only a consistent backup has them.
   store:
     image: postgres:15
+    tmpfs: [/var/lib/postgresql/data]
     command: [sh, -c, 'trap "cat /tmp/rows >>/data/rows; : >/tmp/rows; exit" INT; while :; do sleep 0.2; done']
     volumes: [data:/data, ./files:/srv/my-files]
     restart: unless-stopped
     x-corebox: {backup: {<<: *backup, repository: "${BUCKET}/${STORE:-store}", keep: {last: 1}}}
   report:
     image: postgres:15
+    tmpfs: [/var/lib/postgresql/data]
     command: [sh, -c, 'date +%s >>/reports/runs; echo reporting; test ! -e /reports/broken']
     volumes: [reports:/reports]
     x-corebox: {schedule: "* * * * *"}
   tidy:
     image: postgres:15
+    tmpfs: [/var/lib/postgresql/data]
     command: [sh, -c, 'printf tidying; test ! -e /reports/slow || sleep 9999']
     stop_signal: SIGKILL
     volumes: [reports:/reports]

@@ -19,6 +19,7 @@ services:
         restore: psql -U postgres -v ON_ERROR_STOP=1
   report:
     image: postgres:15
+    tmpfs: [/var/lib/postgresql/data] # it keeps nothing in the VOLUME of its image
     command: [sh, -c, 'echo $$(date +%s) $$(cat /witness/node) >>/witness/journal']
     volumes: [/var/log/witness:/witness]
     deploy: {placement: {constraints: [node.hostname != node1]}}
