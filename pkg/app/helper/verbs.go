@@ -175,6 +175,7 @@ func (n node) carryOut(ctx context.Context, e *engine.Engine, a project.Assignme
 	executor := e.Executor(ctx)
 	executor.Savepoint = savepoint.Of(operation.Node{Root: n.root, Docker: n.docker}, e.Local, e.Warnf)
 	defer func() { noteStuck(e, err) }()
+	executor.Indexer = indexer{e.Engine, e.Local}
 	if purpose == spec.Revert {
 		return executor.Revert(ctx, request)
 	}
@@ -263,6 +264,11 @@ func (n node) repair(ctx context.Context, e *engine.Engine) (v project.Verdict, 
 		return health.Repaired(status, request, began)
 	})
 	v.Notes = append(v.Notes, reportCrashes(ctx, e, request)...)
+	if err != nil {
+		return v, err
+	}
+	notes, err := finishIndexes(ctx, e, request)
+	v.Notes = append(v.Notes, notes...)
 	if err != nil {
 		return v, err
 	}

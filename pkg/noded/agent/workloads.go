@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"os"
+	"slices"
 	"sync"
 	"time"
 
@@ -84,7 +85,7 @@ func (w *workloads) round(ctx context.Context) time.Duration {
 	}
 	comparison, err := w.watch.Compare(call, now)
 	waiting := w.repairer.Update(ctx, comparison.Incomplete(), now)
-	dead := append(comparison.Dead(), w.units...)
+	dead := slices.Concat(comparison.Dead(), comparison.Indexes, w.units)
 	for group, failure := range w.repairer.Failures() {
 		dead = append(dead, workload.OfGroup(group, failure))
 	}

@@ -36,7 +36,7 @@ const (
 // A shelf has applications of the type notes on one node. A step has parts, with ";" between them, which run at the same time:
 //
 //	NAME new TRAIT...                   deploys an application of that shape
-//	NAME rm                             removes it
+//	NAME rm                             removes it, before the next part begins
 //	NAME upgrade MIGRATION              deploys a new version, with one of the migrations of testdata/notebook
 //	NAME publish MIGRATION              only moves the tag that the application follows
 //	NAME ACCIDENT MOMENT MILLISECONDS   happens that long after a moment of that application's upgrade
@@ -181,7 +181,9 @@ func (s *shelf) Do(step string) error {
 		case "new":
 			attempts = append(attempts, n.start(verb, "", "deploy", "--yes"))
 		case "rm":
-			attempts = append(attempts, n.start(verb, "", "rm", "--yes"))
+			removal := n.start(verb, "", "rm", "--yes")
+			<-removal.running.Done() // it has the short timeout of the last upgrade, and cannot wait for others
+			attempts = append(attempts, removal)
 		case "upgrade":
 			n.release(rest[0])
 			attempts = append(attempts, n.start(verb, rest[0], "deploy", "--timeout", upgradeTimeout))

@@ -46,6 +46,7 @@ func NewWatch(n Node) *Watch { return &Watch{Node: n, census: census.Census{Root
 type Comparison struct {
 	Findings []condition.Finding
 	Names    []finding.Finding // the names that mislead their clients
+	Indexes  []finding.Finding // the databases whose indexes may miss rows
 	OnTrial  []string          // groups
 	Damaged  map[string]error  // why the node cannot read what a group wants, by group
 }
@@ -89,6 +90,7 @@ func (w *Watch) Compare(ctx context.Context, now time.Time) (Comparison, error) 
 	c.Findings = append(c.Findings, w.findLoops(wants, facts, now)...)
 	w.sight.isInDoubt = len(c.Findings)+len(c.OnTrial) > 0 // not every step of a recovery has an event
 	c.Damaged = failures
+	c.Indexes = brokenIndexes(locals, wants, c.OnTrial)
 	c.Names = misleadingNames(w.members(facts.Containers))
 	if err := w.publishLocks(c.Findings); err != nil {
 		return c, err

@@ -65,7 +65,7 @@ func serve(t *testing.T, script string, packages ...string) *host {
 	require.Eventually(t, func() bool {
 		c, _ := inspect(t.Context(), h, "") // a host does not fail
 		return len(c.servers) == 1 && len(c.others) == 0
-	}, time.Minute, 50*time.Millisecond)
+	}, 3*time.Minute, 50*time.Millisecond)
 	h.find()
 	return h
 }

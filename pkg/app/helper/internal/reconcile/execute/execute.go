@@ -31,6 +31,8 @@ type Executor struct {
 	Deadline time.Time
 	// Savepoint is needed only by Converge and Revert, for a project that may have a transaction.
 	Savepoint Savepoint
+	// Indexer, if set, checks the databases that Converge and Revert start.
+	Indexer Indexer
 }
 
 // Converge observes, plans and executes until the node runs a request. It returns the last plan that it has made.

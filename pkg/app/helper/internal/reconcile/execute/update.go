@@ -44,6 +44,9 @@ func (u update) execute(ctx context.Context) error {
 	if u.Service.Once {
 		return u.failure(ctx, name, u.await(ctx, u.wait, func(status state.Status) condition.Finding { return health.Completed(status, name) }))
 	}
+	if err := u.rebuildIndexes(ctx); err != nil {
+		return err
+	}
 	if u.plan.Purpose == spec.Boot && u.facts.Wants[name].MayEnd {
 		return u.Host.MarkBooted(name)
 	}
