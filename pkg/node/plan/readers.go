@@ -131,6 +131,10 @@ func (f readerFinder) readsOf(u *unitset.Unit) reads {
 	specifiers := strings.NewReplacer("%i", instance, "%I", "*", "%H", "*", "%l", "*", "%n", unit, "%N", stem, "%p", prefix, "%E", "/etc", "%S", "/var/lib", "%t", "/run")
 	for _, s := range u.OwnSettings {
 		value := specifiers.Replace(s.Value)
+		if _, _, args := systemdconf.Command(value); u.IsGenerated && slices.Contains(args, "--detach") { // its other paths are the container's
+			r.atStart = append(r.atStart, f.pathsIn(strings.Join(systemdconf.OptionValues(args, "--env-file"), " "))...)
+			value = strings.Join(systemdconf.OptionValues(args, "-v", "--volume", "--mount", "--env", "--security-opt"), " ")
+		}
 		switch s.Key {
 		case "X-ReloadOn":
 			r.onReload = append(r.onReload, f.pathsIn(value)...)

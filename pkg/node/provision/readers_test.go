@@ -41,6 +41,7 @@ func TestChangedFileReachesItsReaders(t *testing.T) {
 		{"/etc/a.conf", "a.container", "Volume=/etc/a.conf:/a.conf:ro", restart},
 		{"/etc/containers/systemd/a.env", "a.container", "EnvironmentFile=a.env", restart},
 		{"/etc/a.conf", "a.container", "Volume=/etc/a.conf:/a\n[Service]\nType=oneshot\n[Install]\nWantedBy=multi-user.target", "--no-block start -- a.service"},
+		{"/etc/a/b.conf", "a.container", "WorkingDir=/etc/a\nExec=cat /etc/a/b.conf", ""},
 		{"/etc/comment.conf", "a.service", "ExecStart=/opt/bin/run", ""},
 		{"/etc/a.conf", "a.service", "ExecStart=/usr/bin/docker run -v /:/host -v /etc:/e -v /srv/b:/etc/a.conf busybox /etc/a.config", ""},
 	} {

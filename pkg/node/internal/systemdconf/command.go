@@ -3,6 +3,7 @@ package systemdconf
 import (
 	"fmt"
 	"path"
+	"slices"
 	"strings"
 )
 
@@ -67,4 +68,19 @@ func checkCommand(s Setting) string {
 		}
 	}
 	return ""
+}
+
+// OptionValues returns what the arguments of a command give to some options.
+func OptionValues(args []string, options ...string) (values []string) {
+	for i, arg := range args {
+		option, value, isJoined := strings.Cut(arg, "=")
+		switch {
+		case !slices.Contains(options, option):
+		case isJoined:
+			values = append(values, value)
+		case i+1 < len(args):
+			values = append(values, args[i+1])
+		}
+	}
+	return values
 }

@@ -53,7 +53,7 @@ func (u *Unit) commands() (all [][]string) {
 func (s *Set) objects() (objects []Object) {
 	for _, name := range s.Names() {
 		u := s.Unit(name)
-		if !u.isGenerated || isTemplate(name) {
+		if !u.IsGenerated || isTemplate(name) {
 			continue
 		}
 		for _, args := range u.commands() {
@@ -80,21 +80,9 @@ func ChangedObjects(before, after *Set) (changed []Object) {
 	return changed
 }
 
-// valuesOf returns what a command line gives to an option.
-func valuesOf(args []string, option string) (values []string) {
-	for i, arg := range args {
-		if value, isJoined := strings.CutPrefix(arg, option+"="); isJoined {
-			values = append(values, value)
-		} else if arg == option && i+1 < len(args) {
-			values = append(values, args[i+1])
-		}
-	}
-	return values
-}
-
 func (o Object) assignments(option string) map[string]string {
 	all := map[string]string{}
-	for _, assignment := range valuesOf(o.Args, option) {
+	for _, assignment := range systemdconf.OptionValues(o.Args, option) {
 		key, value, _ := strings.Cut(assignment, "=")
 		all[key] = value
 	}
@@ -120,9 +108,9 @@ func (o Object) IsOutdated(f Found) bool {
 	case o.Previous != nil:
 		return true
 	}
-	lacksSubnet := slices.ContainsFunc(valuesOf(o.Args, "--subnet"), func(subnet string) bool { return !slices.Contains(f.Subnets, subnet) })
+	lacksSubnet := slices.ContainsFunc(systemdconf.OptionValues(o.Args, "--subnet"), func(subnet string) bool { return !slices.Contains(f.Subnets, subnet) })
 	lacksIPv6 := slices.Contains(o.Args, "--ipv6") && !f.EnableIPv6
-	driver := cmp.Or(append(valuesOf(o.Args, "--driver"), "bridge")...)
+	driver := cmp.Or(append(systemdconf.OptionValues(o.Args, "--driver"), "bridge")...)
 	return lacksSubnet || lacksIPv6 || driver != f.Driver || slices.Contains(o.Args, "--internal") != f.Internal
 }
 
@@ -154,7 +142,7 @@ func (o Object) Obstacle(f Found, before *Set, stopped []string) string {
 	var ending []string
 	for _, name := range stopped {
 		for _, args := range before.Unit(name).commands() {
-			ending = append(ending, valuesOf(args, "--name")...)
+			ending = append(ending, systemdconf.OptionValues(args, "--name")...)
 		}
 	}
 	for _, container := range f.Users {

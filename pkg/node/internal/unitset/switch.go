@@ -253,7 +253,7 @@ func (s *switcher) needsOldFiles(name string) bool {
 	if before == nil || before.IsOS || !before.hasStopCommands() {
 		return false
 	}
-	stopMayReadFile := !before.isGenerated && s.reads(name, change.Restart, change.Start) // as `docker compose down` does
+	stopMayReadFile := !before.IsGenerated && s.reads(name, change.Restart, change.Start) // as `docker compose down` does
 	return stopMayReadFile || differInStop(before, s.After.Unit(name))
 }
 

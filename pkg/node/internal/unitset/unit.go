@@ -17,22 +17,23 @@ type Unit struct {
 	Name string
 	// IsOS says that the image has a unit of this name. The others are the user's.
 	IsOS bool
+	// IsGenerated says that it comes from a Quadlet file or fstab.
+	IsGenerated bool
 	// Text is that of its file and then its drop-ins.
 	Text string
 	// Files are those outside the image that define it, and OwnSettings what they say.
 	Files       []string
 	OwnSettings systemdconf.Settings
 
-	settings    systemdconf.Settings
-	isGenerated bool
-	pulls       []string // start with it
-	requires    []string // it cannot start without them
-	partOf      []string // it stops and restarts with them
-	mounts      []string // of the user, that have its paths
-	conflicts   []string // its start stops them
-	after       []string
-	before      []string
-	triggers    string // what a socket, a timer, a path or an automount starts
+	settings  systemdconf.Settings
+	pulls     []string // start with it
+	requires  []string // it cannot start without them
+	partOf    []string // it stops and restarts with them
+	mounts    []string // of the user, that have its paths
+	conflicts []string // its start stops them
+	after     []string
+	before    []string
+	triggers  string // what a socket, a timer, a path or an automount starts
 }
 
 // Unit returns nil for a unit that is absent or masked, and for an alias.
@@ -54,7 +55,7 @@ func (s *Set) load(name string) *Unit {
 	if f.text == "" || s.resolve(name) != name || len(name) > maxName {
 		return nil
 	}
-	u := &Unit{Name: name, IsOS: s.ofOS[name] || s.ofOS[templateOf(name)], isGenerated: f.isGenerated}
+	u := &Unit{Name: name, IsOS: s.ofOS[name] || s.ofOS[templateOf(name)], IsGenerated: f.isGenerated}
 	u.add(f.text, f.files...)
 	names := s.namesOf(name)
 	if !u.IsOS { // a drop-in for all services must not restart the whole OS
