@@ -37,6 +37,7 @@ func installCommands(c *cli.Call, applets cli.Table) []*ucli.Command {
 				&ucli.StringFlag{Name: "ssh-key", Usage: "also authorize a public `KEY`, or a file of them"},
 				&ucli.StringFlag{Name: "config", Usage: "also apply the config in `FILE`"},
 				&ucli.StringFlag{Name: "network", Usage: "use the network-config in `FILE` instead of the present settings"},
+				&ucli.BoolFlag{Name: "accept-network-loss", Usage: "erase the server although the node would lack some of its addresses or routes"},
 				&ucli.StringFlag{Name: "window", Usage: "reboot for updates only in this `WINDOW` of the node's time, which is UTC: [DAYS] HH:MM LENGTH"},
 				imageFlag(), repositoryFlag(), rootFlag(), releaseFlag(),
 				&ucli.StringFlag{Name: "flavor", Usage: "require the image's `FLAVOR` to be default or metal"},
@@ -137,6 +138,7 @@ func (v installVerb) installation(request takeover.Request) takeover.Installatio
 		Request: request, Shell: takeover.SSH(v.target), Host: v.target.Host, Replace: v.ctx.Bool("replace"), Timeout: v.ctx.Duration("timeout"),
 		Command: "nodectl " + strings.Join(v.Args, " "), Replicas: v.replicas(), DryRun: v.ctx.Bool("dry-run"),
 		Role: v.role, Confirm: v.confirm, OfferWindow: v.offerWindow, Say: v.say, Fits: v.fits,
+		IsUnattended: v.ctx.Bool("yes"), AcceptsNetworkLoss: v.ctx.Bool("accept-network-loss"),
 	}
 }
 

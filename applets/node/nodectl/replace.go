@@ -26,7 +26,7 @@ import (
 )
 
 // serverOptions are the options of `nodectl install` that `nodectl replace` passes on.
-const serverOptions = "disk wipe name ssh-key config network window image repository root release flavor subnet timeout"
+const serverOptions = "disk wipe name ssh-key config network accept-network-loss window image repository root release flavor subnet timeout"
 
 func replaceCommand(c *cli.Call, applets cli.Table) *ucli.Command {
 	flags := []ucli.Flag{

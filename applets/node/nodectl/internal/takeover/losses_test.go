@@ -68,13 +68,31 @@ func TestALiveSystemWithAnotherNetworkAsksAgain(t *testing.T) {
 	}
 	r.declinesOnly = "Erase the old system all the same?"
 	const warning = "(?s)warning: the old system had the default route via 192.0.2.1"
-	require.Regexp(t, warning+".*declined; nothing was erased", r.install(Installation{}))
-	require.Regexp(t, warning+".*declined; nothing was erased", r.install(Installation{}), "when it is repeated")
+	const refusal = warning + ".*would lack the default route via 192.0.2.1; nothing was erased"
+	require.Regexp(t, refusal, r.install(Installation{}))
+	require.Regexp(t, refusal, r.install(Installation{}), "when it is repeated")
 	require.Equal(t, []string{"old1", "old2"}, r.holds())
 	_, err := os.Readlink(r.path(decisionLink))
 	require.ErrorIs(t, err, os.ErrNotExist, "the timer must still lead back")
 	r.declinesOnly = ""
 	require.Regexp(t, warning+".*<nil>$", r.install(Installation{}))
+}
+
+func TestYesErasesNoServerThatWouldLoseAnAddress(t *testing.T) {
+	r := newRented(t)
+	r.network = func(h netplan.Host) (netplan.Description, error) {
+		d, err := staticNetwork(h)
+		d.State.Addresses = []netip.Prefix{netip.MustParsePrefix("192.0.2.5/24")}
+		if r.stage == foreign {
+			d.State.Addresses = append(d.State.Addresses, netip.MustParsePrefix("2001:db8::5/64"))
+		}
+		return d, err
+	}
+	for range 2 {
+		require.Contains(t, r.install(Installation{IsUnattended: true}), "would lack the address 2001:db8::5/64; nothing was erased")
+	}
+	require.Equal(t, []string{"old1", "old2"}, r.holds())
+	require.Regexp(t, "<nil>$", r.install(Installation{IsUnattended: true, AcceptsNetworkLoss: true}))
 }
 
 func TestOnlyARefusalIsBlamedOnLockdown(t *testing.T) {

@@ -67,6 +67,9 @@ type Installation struct {
 	Confirm     func(question string) error
 	OfferWindow func() string
 	Say         func(line string)
+	// IsUnattended says that Confirm agrees without asking. That is no consent to the loss of an address or a route,
+	// which shows only in the live system. AcceptsNetworkLoss is.
+	IsUnattended, AcceptsNetworkLoss bool
 
 	// Backups is the destination that the node is to be restored from, or "". The installation is refused unless that outlasts it.
 	Backups string
@@ -292,7 +295,7 @@ func (i *Installation) resume(ctx context.Context, login Login) (order, error) {
 	return o, i.Confirm("Go on?")
 }
 
-// compareNetworks asks again if the live system lacks an address or a route that the old system had.
+// compareNetworks needs another consent if the live system lacks an address or a route that the old system had.
 func (i *Installation) compareNetworks(ctx context.Context, login Login, o order) error {
 	if len(o.Before.Addresses) == 0 {
 		return nil
@@ -307,10 +310,14 @@ func (i *Installation) compareNetworks(ctx context.Context, login Login, o order
 	for _, what := range missing {
 		i.Say("warning: the old system had " + what + ", and the node will not")
 	}
-	if err := i.Confirm("Erase the old system all the same?"); err != nil {
-		return fmt.Errorf("%w; nothing was erased, and the server returns to its old system within %v. --network gives it other settings", err, o.Timeout)
+	if i.AcceptsNetworkLoss {
+		return nil
 	}
-	return nil
+	if !i.IsUnattended && i.Confirm("Erase the old system all the same?") == nil {
+		return nil
+	}
+	return fmt.Errorf("the node would lack %s; nothing was erased, and the server returns to its old system within %v. "+
+		"Then give it other settings with --network, or repeat this command with --accept-network-loss", strings.Join(missing, ", "), o.Timeout)
 }
 
 func (i *Installation) write(ctx context.Context, login Login) error {
