@@ -46,7 +46,7 @@ func Main(c *cli.Call) error {
 	o.Value(&certificate.Cert, 0, "tls-cert", "FILE", "serve HTTPS with this certificate; reloaded when it changes")
 	o.Value(&certificate.Key, 0, "tls-key", "FILE", "the certificate's private key")
 	o.Func(secret(&config.AdminToken), 0, "admin-token-file", "FILE", "token for the page and the API, instead of a generated one")
-	o.Func(secret(&config.NodeToken), 0, "node-token-file", "FILE", "require this password in Omaha requests")
+	o.Func(secret(&config.NodeToken), 0, "node-token-file", "FILE", "token for the nodes, instead of a generated one; nodes without it then get no offers")
 	o.Value(&config.MaxNodes, 0, "max-nodes", "N", fmt.Sprintf("track at most N nodes (default: %d)", config.MaxNodes))
 	switch operands, err := o.Parse(); {
 	case err != nil:
@@ -60,6 +60,7 @@ func Main(c *cli.Call) error {
 	case config.MaxNodes < 1:
 		return cli.Usagef("cannot use --max-nodes %d: it must be at least 1", config.MaxNodes)
 	}
+	config.IsPrivate = config.NodeToken != ""
 	var tlsConfig *tls.Config
 	if certificate.Cert != "" {
 		keeper, err := tlsfile.New(certificate, logrus.NewEntry(log))
@@ -89,6 +90,9 @@ func serve(config server.Config, address string, tlsConfig *tls.Config) (err err
 	}
 	if config.AdminToken == "" {
 		fields["admin-token-file"] = filepath.Join(config.StateDir, server.TokenFile)
+	}
+	if config.NodeToken == "" {
+		fields["node-token-file"] = filepath.Join(config.StateDir, server.NodeTokenFile)
 	}
 	config.Log.WithFields(fields).Info("serving")
 	return s.Serve(ctx, listener, tlsConfig)

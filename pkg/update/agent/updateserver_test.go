@@ -3,6 +3,7 @@
 package agent
 
 import (
+	"strings"
 	"testing"
 
 	"github.com/stretchr/testify/require"
@@ -13,10 +14,11 @@ import (
 func TestDegradedBadRelease(t *testing.T) {
 	w := newWorld(t)
 	w.publish("2.0.0")
-	s, err := server.Open(server.Config{Repository: w.repo.Dir, StateDir: t.TempDir()})
+	const token = "0123456789abcdef"
+	s, err := server.Open(server.Config{Repository: w.repo.Dir, StateDir: t.TempDir(), NodeToken: token})
 	require.NoError(t, err)
 	t.Cleanup(func() { require.NoError(t, s.Close()) })
-	setting := "OMAHA_URL=" + w.serve(s.ServeHTTP) + "/v1/update"
+	setting := "OMAHA_URL=" + strings.Replace(w.serve(s.ServeHTTP), "//", "//node:"+token+"@", 1) + "/v1/update"
 	for _, name := range []string{"a", "b", "c"} {
 		n := w.node(name, setting)
 		n.rebootsInto("2.0.0")

@@ -50,6 +50,9 @@ func (s *Server) status() status {
 	if len(s.nodes) >= s.config.MaxNodes {
 		result.Warnings = append(result.Warnings, fmt.Sprintf("the limit of %d nodes is reached, and failures of further nodes do not count: raise --max-nodes", s.config.MaxNodes))
 	}
+	if s.hasTokenless() {
+		result.Warnings = append(result.Warnings, tokenlessWarning)
+	}
 	result.Groups = s.census(published.Manifest)
 	return result
 }

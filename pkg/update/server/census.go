@@ -159,7 +159,7 @@ func (s *Server) getMetrics(w http.ResponseWriter, _ *http.Request) {
 	w.Header().Set("Content-Type", "text/plain; version=0.0.4")
 	out := metrics.NewWriter(w)
 	out.Counter("updateserver_omaha_requests_total", "Omaha requests.", float64(s.requests.Load()))
-	out.Counter("updateserver_untracked_requests_total", "Omaha requests from nodes beyond the limit.", float64(s.untracked.Load()))
+	out.Counter("updateserver_untracked_requests_total", "Omaha requests without the node token, or from nodes beyond the limit.", float64(s.untracked.Load()))
 	out.Begin("updateserver_nodes", "gauge", "Nodes seen in the last 24 hours.")
 	for _, g := range status.Groups {
 		for _, version := range slices.Sorted(maps.Keys(g.Versions)) {

@@ -90,6 +90,13 @@ func (f *fixture) must(err error) {
 }
 
 func (f *fixture) node(id string) omaha.Client {
+	node := f.stranger(id)
+	node.URL = strings.Replace(node.URL, "//", "//node:"+f.config.NodeToken+"@", 1)
+	return node
+}
+
+// stranger is a node without the token.
+func (f *fixture) stranger(id string) omaha.Client {
 	return omaha.Client{URL: f.web.URL + "/v1/update", MachineID: id, Track: "stable", Version: "1.0.0"}
 }
 

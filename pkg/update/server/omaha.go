@@ -7,6 +7,7 @@ import (
 	"path"
 	"slices"
 	"strconv"
+	"time"
 
 	"github.com/corebox-os/corebox/pkg/update/internal/omaha"
 	"github.com/corebox-os/corebox/pkg/update/internal/tufclient"
@@ -38,7 +39,7 @@ func (s *Server) postUpdate(w http.ResponseWriter, r *http.Request) {
 	response := omaha.Response{Protocol: omaha.Protocol, Server: "corebox"}
 	response.DayStart.ElapsedSeconds = strconv.FormatInt(s.now().Unix()%86400, 10)
 	for _, app := range request.Apps {
-		reply, counted := s.respond(app, published.Manifest, origin)
+		reply, counted := s.respond(app, s.hasNodeToken(r), published.Manifest, origin)
 		if counted {
 			_ = s.flush() // so that a halt survives a crash; Serve retries and logs a failure
 		}
@@ -50,7 +51,7 @@ func (s *Server) postUpdate(w http.ResponseWriter, r *http.Request) {
 
 // respond handles one application's part of a request; counted says that it held a failure
 // that counts towards a halt.
-func (s *Server) respond(app omaha.AppRequest, m manifest.Manifest, origin string) (reply omaha.AppResponse, counted bool) {
+func (s *Server) respond(app omaha.AppRequest, hasToken bool, m manifest.Manifest, origin string) (reply omaha.AppResponse, counted bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	reply = omaha.AppResponse{ID: app.ID, Status: omaha.StatusOK}
@@ -66,7 +67,7 @@ func (s *Server) respond(app omaha.AppRequest, m manifest.Manifest, origin strin
 	if reply.Status != omaha.StatusOK {
 		return reply, false
 	}
-	n, tracked := s.register(app)
+	n, tracked := s.register(app, hasToken)
 	for _, wire := range app.Events {
 		if e, ok := wire.Event(); ok && tracked {
 			e.Version = omaha.Printable(e.Version, maxName)
@@ -96,10 +97,19 @@ func isPlatform(text string) bool {
 
 // register returns the node's record. When the table is full, a new node gets a temporary
 // one: a flood of invented IDs then neither displaces known nodes nor locks out real ones.
-func (s *Server) register(app omaha.AppRequest) (n *policy.Node, tracked bool) {
-	n, tracked = s.nodes[app.MachineID]
+//
+// A request without the token gets a temporary record too, so it changes nothing. The exception is a node that was
+// recorded before tokens were needed. Its machine ID identifies it until it has sent the token once.
+func (s *Server) register(app omaha.AppRequest, hasToken bool) (n *policy.Node, tracked bool) {
+	n, isKnown := s.nodes[app.MachineID]
+	tracked = isKnown && (hasToken || !n.HasToken)
 	if !tracked {
-		n, tracked = &policy.Node{ID: app.MachineID, State: policy.Idle}, len(s.nodes) < s.config.MaxNodes
+		n = &policy.Node{ID: app.MachineID, State: policy.Idle}
+		tracked = hasToken && len(s.nodes) < s.config.MaxNodes
+	}
+	n.HasToken = hasToken
+	if !hasToken {
+		s.noteTokenless()
 	}
 	if n.Group != app.Track {
 		n.Group, n.Offered = app.Track, ""
@@ -113,6 +123,20 @@ func (s *Server) register(app omaha.AppRequest) (n *policy.Node, tracked bool) {
 	}
 	return n, tracked
 }
+
+const tokenlessWarning = "nodes ask for updates without the node token, so their failures may halt no rollout: " +
+	"set OMAHA_URL=https://node:TOKEN@HOST/v1/update on them"
+
+// noteTokenless starts or prolongs the warning. The caller holds mu.
+func (s *Server) noteTokenless() {
+	if !s.hasTokenless() {
+		s.config.Log.Warn(tokenlessWarning)
+	}
+	s.tokenless = s.now()
+}
+
+// hasTokenless reports whether a node has come without the token in the last day. The caller holds mu.
+func (s *Server) hasTokenless() bool { return s.now().Sub(s.tokenless) < 24*time.Hour }
 
 func offer(r manifest.Release, origin string) *omaha.UpdateCheck {
 	full, _ := r.Payload("")

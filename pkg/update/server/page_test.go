@@ -46,7 +46,7 @@ func TestPage(t *testing.T) {
 	b.Fill("#token", "guess\n")
 	b.Sees("#error", "token is wrong")
 	b.Fill("#token", f.config.AdminToken+"\n")
-	b.Sees("#nodes", "OMAHA_URL="+f.web.URL+"/v1/update")
+	b.Sees("#nodes", "OMAHA_URL=http://node:TOKEN@"+f.web.Listener.Addr().String()+"/v1/update")
 
 	simulate(f)
 	b.Sees("#group-stable", "2.0.0 failed on 3")

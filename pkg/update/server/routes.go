@@ -22,7 +22,7 @@ const contentSecurityPolicy = "default-src 'none'; script-src 'self'; style-src 
 	"base-uri 'none'; form-action 'none'; frame-ancestors 'none'; require-trusted-types-for 'script'"
 
 func (s *Server) newRoutes() *http.ServeMux {
-	anyone, node, admin := func(*http.Request) bool { return true }, s.isNode, s.isAdmin
+	anyone, node, admin := func(*http.Request) bool { return true }, s.mayAskForUpdates, s.isAdmin
 	mux := http.NewServeMux()
 	for _, route := range []struct {
 		pattern string
@@ -77,9 +77,14 @@ func (s *Server) isAdmin(r *http.Request) bool {
 	return strings.EqualFold(scheme, "Bearer") && subtle.ConstantTimeCompare([]byte(token), []byte(s.config.AdminToken)) == 1
 }
 
-func (s *Server) isNode(r *http.Request) bool {
+func (s *Server) hasNodeToken(r *http.Request) bool {
 	_, password, _ := r.BasicAuth()
-	return s.config.NodeToken == "" || subtle.ConstantTimeCompare([]byte(password), []byte(s.config.NodeToken)) == 1
+	return subtle.ConstantTimeCompare([]byte(password), []byte(s.config.NodeToken)) == 1
+}
+
+// mayAskForUpdates lets a wrong password pass like none, because it may be that of a reverse proxy.
+func (s *Server) mayAskForUpdates(r *http.Request) bool {
+	return !s.config.IsPrivate || s.hasNodeToken(r)
 }
 
 func servePage(w http.ResponseWriter, r *http.Request) {

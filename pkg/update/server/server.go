@@ -35,6 +35,8 @@ const (
 	DefaultMaxNodes = 100_000
 	// TokenFile, in the state directory, holds the generated admin token.
 	TokenFile = "admin-token"
+	// NodeTokenFile, in the state directory, holds the generated token of the nodes.
+	NodeTokenFile = "node-token"
 
 	minToken       = 16
 	maxConnections = 10_000 // further ones wait
@@ -45,10 +47,12 @@ type Config struct {
 	Repository string
 	StateDir   string
 	AdminToken string // "" for the one in TokenFile
-	NodeToken  string // if set, the password that Omaha requests must carry
-	MaxNodes   int    // further nodes get responses but are not tracked
-	Log        logrus.FieldLogger
-	Now        func() time.Time
+	NodeToken  string // the password in the nodes' Omaha requests; "" for the one in NodeTokenFile
+	// IsPrivate refuses Omaha requests without NodeToken. Otherwise they get offers, but their reports do not count.
+	IsPrivate bool
+	MaxNodes  int // further nodes get responses but are not tracked
+	Log       logrus.FieldLogger
+	Now       func() time.Time
 }
 
 // A Server is an http.Handler. Serve also runs its periodic work.
@@ -69,6 +73,8 @@ type Server struct {
 	nodes    map[string]*policy.Node
 	unsaved  changes
 	sampled  time.Time
+	// tokenless is when a node last came without the token.
+	tokenless time.Time
 }
 
 // Open reads the repository and the state, creating the latter if needed.
@@ -104,17 +110,16 @@ func Open(config Config) (s *Server, err error) {
 
 func (c *Config) prepareTokens() (err error) {
 	if c.AdminToken == "" {
-		file := filepath.Join(c.StateDir, TokenFile)
-		c.AdminToken, err = release.ReadSecret(file)
-		if errors.Is(err, fs.ErrNotExist) {
-			c.AdminToken = rand.Text()
-			err = atomicfile.Write(file, []byte(c.AdminToken+"\n"), 0o600)
-		}
-		if err != nil {
+		if c.AdminToken, err = storedToken(filepath.Join(c.StateDir, TokenFile)); err != nil {
 			return err
 		}
 	}
-	for _, token := range []string{c.AdminToken, cmp.Or(c.NodeToken, c.AdminToken)} {
+	if c.NodeToken == "" {
+		if c.NodeToken, err = storedToken(filepath.Join(c.StateDir, NodeTokenFile)); err != nil {
+			return err
+		}
+	}
+	for _, token := range []string{c.AdminToken, c.NodeToken} {
 		if len(token) < minToken || strings.ContainsFunc(token, func(r rune) bool { return r <= ' ' || r > '~' }) {
 			return fmt.Errorf("cannot use the token: it must have at least %d ASCII characters and no spaces", minToken)
 		}
@@ -123,6 +128,16 @@ func (c *Config) prepareTokens() (err error) {
 		return errors.New("cannot use the admin token as the node token")
 	}
 	return nil
+}
+
+// storedToken generates the file if it is missing.
+func storedToken(file string) (string, error) {
+	token, err := release.ReadSecret(file)
+	if !errors.Is(err, fs.ErrNotExist) {
+		return token, err
+	}
+	token = rand.Text()
+	return token, atomicfile.Write(file, []byte(token+"\n"), 0o600)
 }
 
 // Serve handles connections until ctx is done. tlsConfig is nil for plain HTTP.

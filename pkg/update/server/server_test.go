@@ -127,7 +127,7 @@ func TestAdminAPI(t *testing.T) {
 }
 
 func TestAuthentication(t *testing.T) {
-	f := newFixture(t, Config{NodeToken: "0123456789abcdef"})
+	f := newFixture(t, Config{NodeToken: "0123456789abcdef", IsPrivate: true})
 	for _, token := range []string{"", f.config.NodeToken, f.config.AdminToken[1:]} {
 		f.call(token, "GET /metrics", 401, "token")
 		for line := range strings.SplitSeq("GET status,GET groups,GET groups/beta,PUT groups/beta,PATCH groups/beta,DELETE groups/beta,"+
@@ -135,7 +135,7 @@ func TestAuthentication(t *testing.T) {
 			f.call(token, strings.Replace(line, " ", " /api/v1/", 1), 401, "token")
 		}
 	}
-	node := f.node("a")
+	node := f.stranger("a")
 	f.check(node, "HTTP 401")
 	node.URL = strings.Replace(node.URL, "//", "//node:"+f.config.NodeToken+"@", 1) + "/"
 	f.check(node, "offer 2.0.0")

@@ -74,7 +74,7 @@ func (n *node) report(kind, result int) error {
 
 func (n *node) omaha(elements string) error {
 	defer n.time(time.Now())
-	response, err := n.client.Post(n.server.url+"/v1/update", "text/xml", strings.NewReader(fmt.Sprintf(
+	response, err := n.client.Post(n.server.omahaURL, "text/xml", strings.NewReader(fmt.Sprintf(
 		`<request protocol="3.0" ismachine="1"><os platform="corebox" arch="x64"/><app appid=%q version=%q track="stable" machineid=%q bootid=%[3]q machinealias="node-%.6[3]s">%s</app></request>`,
 		appID, n.version, n.id, elements)))
 	if err != nil {

@@ -30,6 +30,7 @@ const payloadSize = 300_000
 // A server is an updateserver process.
 type server struct {
 	dir, url string
+	omahaURL string // with the nodes' token
 	repo     *release.Repository
 	cmd      *exec.Cmd
 }
@@ -55,6 +56,11 @@ func startServer(dir string) (*server, error) {
 	if s.url = regexp.MustCompile(`http://[\d.:]+`).FindString(line); s.url == "" {
 		return nil, fmt.Errorf("cannot start updateserver: %s (%v)", line, s.stop())
 	}
+	token, err := release.ReadSecret(dir + "/state/node-token")
+	if err != nil {
+		return nil, fmt.Errorf("%w (%v)", err, s.stop())
+	}
+	s.omahaURL = strings.Replace(s.url, "//", "//node:"+token+"@", 1) + "/v1/update"
 	return s, nil
 }
 

@@ -57,7 +57,7 @@ export const eventTable = (events) =>
 export const nodeTable = (nodes, filtered) =>
   table(["Node", "Group", "Version", "Last update", "Last seen", "Waiting because"],
     nodes.map((n) => [nodeName(n.id, n.alias), n.group, withPlatform(n.version, n.platform), [badge(n.state, tones[n.state]), " ", n.target], formatTime(n.lastSeen), muted(n.hold)]),
-    filtered ? "No node matches." : `No nodes yet. Set OMAHA_URL=${new URL("v1/update", location)} in their /etc/corebox/update.conf.`);
+    filtered ? "No node matches." : `No nodes yet. Set OMAHA_URL=${new URL("v1/update", location).href.replace("//", "//node:TOKEN@")} in their /etc/corebox/update.conf. TOKEN is in the server's file node-token.`);
 
 const formatSize = ({ info: { size } }) => (size < 1e6 ? `${Math.ceil(size / 1e3)} kB` : `${(size / 1e6).toFixed(1)} MB`);
 

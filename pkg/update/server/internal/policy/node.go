@@ -45,6 +45,7 @@ type Node struct {
 	Counted  string    `json:"counted,omitempty"` // the last version whose failure on it counted
 
 	Platform manifest.Platform `json:"platform,omitempty"` // "" if the node names none
+	HasToken bool              `json:"hasToken,omitempty"` // it has sent the node token, and needs it from now on
 }
 
 // ReleasePlatform is the platform whose releases the node takes.
