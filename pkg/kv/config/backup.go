@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
+	"path/filepath"
 	"strings"
 	"time"
 
@@ -27,6 +28,9 @@ const noBackups = "none"
 func defaultBackup() Backup {
 	return Backup{Interval: 6 * time.Hour, LogInterval: 5 * time.Second, Retention: 7 * 24 * time.Hour}
 }
+
+// IsRemote reports whether the URL names a bucket, and no directory.
+func (b Backup) IsRemote() bool { return !filepath.IsAbs(b.URL) }
 
 // ParseRecipients returns the keys that backups are encrypted to.
 func (b Backup) ParseRecipients() ([]age.Recipient, error) {
@@ -68,8 +72,8 @@ func (r *reader) checkBackup() error {
 	if b.Retention < 0 {
 		return errors.New("invalid --backup-retention: it must not be negative")
 	}
-	if len(b.Recipients) == 0 && strings.HasPrefix(b.URL, "s3:") {
-		r.warn("backups are not encrypted: set --backup-recipients")
+	if len(b.Recipients) == 0 && b.IsRemote() {
+		r.warn("backups are not encrypted, so none begin in the bucket: set --backup-recipients")
 	}
 	return nil
 }

@@ -51,7 +51,7 @@ func options(c *Config) []Option {
 
 		{"backup-url", &c.Backup.URL, "directory or s3://BUCKET/PREFIX for continuous backups, or none", ""},
 		{"default-backup-url", &c.Backup.DefaultURL, "backup-url when that is not set", ""},
-		{"backup-recipients", &c.Backup.Recipients, "age public keys to encrypt backups to", ""},
+		{"backup-recipients", &c.Backup.Recipients, "age public keys to encrypt backups to; required for a bucket", ""},
 		{"backup-interval", &c.Backup.Interval, "interval between snapshots", ""},
 		{"backup-log-interval", &c.Backup.LogInterval, "interval between uploads of the log", ""},
 		{"backup-retention", &c.Backup.Retention, "how far back a restore stays possible; 0 keeps all", ""},

@@ -28,7 +28,7 @@ func (s *service) prepareBackups() error {
 	}
 	s.backups = backup.NewShipper(backup.Config{
 		Store: store, Recipients: recipients, Interval: c.Interval, LogInterval: c.LogInterval, Retention: c.Retention, Log: s.log,
-		Damage: s.member.Damage,
+		Damage: s.member.Damage, IsRemote: c.IsRemote(),
 	}, s.member, s.member.Tail())
 	return nil
 }
@@ -77,5 +77,6 @@ func (s *service) writeBackups(w *metrics.Writer) {
 	w.Gauge("kvd_backup_lag_seconds", "The age of the oldest write that is not in a usable backup.", status.Lag.Seconds())
 	w.Gauge("kvd_backup_revision", "The newest revision that can be restored.", float64(status.Revision))
 	w.Gauge("kvd_backup_snapshot_timestamp_seconds", "When the newest snapshot was taken.", snapshot)
+	w.Gauge("kvd_backup_exposed", "Whether backups go to a bucket unencrypted.", one(status.IsExposed))
 	w.Counter("kvd_backup_failures_total", "The number of failed uploads, listings and deletions.", float64(status.Failures))
 }

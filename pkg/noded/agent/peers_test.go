@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/corebox-os/corebox/pkg/cluster/registry"
+	"github.com/corebox-os/corebox/pkg/model/finding"
 )
 
 func TestEveryLiveNodeHasOneProber(t *testing.T) {
@@ -112,5 +113,14 @@ func TestBackupReadingIsSteady(t *testing.T) {
 	}
 	if none := parseBackup("\nup 1\n", stuck, now); none != (registry.Backup{}) {
 		t.Errorf("without backups: %+v", none)
+	}
+}
+
+func TestUnencryptedBackupsInABucketAreAWarning(t *testing.T) {
+	if found := backupExposure("# HELP\nkvd_backup_exposed 1\n"); len(found) != 1 || found[0].Severity != finding.Warning {
+		t.Errorf("unencrypted backups give %+v", found)
+	}
+	if found := backupExposure("# HELP\nkvd_backup_exposed 0\n"); len(found) > 0 {
+		t.Errorf("encrypted backups give %+v", found)
 	}
 }

@@ -32,7 +32,7 @@ func runStoreStatus(ctx context.Context, env *Env) error {
 	}
 	kvd := &http.Transport{DisableCompression: true}
 	defer kvd.CloseIdleConnections()
-	report := env.reporter()
+	report, reportExposure := env.reporter(), env.reporter()
 	var backup registry.Backup
 	var backupRead time.Time
 	for {
@@ -47,11 +47,13 @@ func runStoreStatus(ctx context.Context, env *Env) error {
 		switch {
 		case err != nil || status.Leader != status.Header.MemberID: // only the leader takes backups
 			backup = registry.Backup{}
+			reportExposure()
 		case backup.Snapshot.IsZero() || time.Since(backupRead) >= backupInterval:
 			backupRead = time.Now()
 			page, err := askKVD(ctx, kvd, http.MethodGet, "/metrics")
 			if err == nil {
 				backup = parseBackup(string(page), backup, time.Now())
+				reportExposure(backupExposure(string(page))...)
 			}
 		}
 		env.observe(func(o *registry.Observations) { o.Backup = backup })
@@ -103,6 +105,15 @@ func askKVD(ctx context.Context, kvd *http.Transport, method, path string) ([]by
 		return nil, fmt.Errorf("%s: status %d", path, response.StatusCode)
 	}
 	return io.ReadAll(response.Body)
+}
+
+// backupExposure reads kvd's metrics. An error in kvd's status would not do, because that holds up the cluster's reboots.
+func backupExposure(page string) []finding.Finding {
+	if !strings.Contains(page, "\nkvd_backup_exposed 1\n") {
+		return nil
+	}
+	const cause = "the bucket gets the CA's key and all secrets unencrypted; set KVD_BACKUP_RECIPIENTS in /etc/corebox/kvd.env on each replica"
+	return []finding.Finding{{Kind: "store backup encryption", Severity: finding.Warning, Cause: cause}}
 }
 
 // parseBackup reads kvd's metrics. Its result stays the same while the backups keep up, or stay

@@ -45,6 +45,9 @@ func (s *Shipper) startSession(ctx context.Context) error {
 		return errDeposed
 	}
 	store, history := s.ownHistory(all)
+	if err := s.checkEncryption(history); err != nil {
+		return err
+	}
 	next := &session{
 		store: store, chain: catalog.ChainName(time.Now(), store), next: s.firstEntry(history),
 		clock: math.MaxInt64, demands: make(chan tail.Demand, 16),
@@ -67,6 +70,21 @@ func (s *Shipper) startSession(ctx context.Context) error {
 	s.session = next
 	return nil
 }
+
+var errUnencrypted = errors.New("cannot send the store's keys and secrets to a bucket unencrypted: " +
+	"set --backup-recipients, or KVD_BACKUP_RECIPIENTS, to a public key from age-keygen")
+
+// checkEncryption lets no unencrypted backups begin in a remote target. If the newest backup of this store there is unencrypted,
+// they go on: stopping them would leave the store without any. h is nil if the target has none of this store.
+func (s *Shipper) checkEncryption(h *catalog.History) error {
+	isRunning := h != nil && !h.End().Encrypted
+	if s.exposesStore() && !isRunning {
+		return errUnencrypted
+	}
+	return nil
+}
+
+func (s *Shipper) exposesStore() bool { return s.config.IsRemote && !s.encrypts() }
 
 func (s *Shipper) endSession() {
 	if s.session == nil {

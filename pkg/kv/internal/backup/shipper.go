@@ -40,6 +40,8 @@ type Config struct {
 	Retention   time.Duration   // how far back a restore must be possible; 0 deletes nothing
 	Log         *logrus.Entry
 	Damage      func() error // tells what keeps the member from taking a snapshot; may be nil
+	// IsRemote says that Store is another party's, as a bucket is. It then needs Recipients; see checkEncryption.
+	IsRemote bool
 }
 
 const (

@@ -16,6 +16,8 @@ type Status struct {
 	Lag      time.Duration // the age of the oldest write that is not in a usable backup
 	Failures uint64        // since the start
 	Problem  string        // of the last attempt at any task; empty if all is well
+	// IsExposed says that a remote target gets the backups unencrypted.
+	IsExposed bool
 }
 
 type task int
@@ -116,6 +118,7 @@ func (s *Shipper) Status() Status {
 	status := Status{Active: h.active, Failures: h.failures}
 	if h.snapshot != nil {
 		status.Snapshot, status.Revision = h.snapshot.Time, h.snapshot.Revision
+		status.IsExposed = s.exposesStore()
 		if h.log.Chain == h.snapshot.Chain {
 			status.Revision = max(status.Revision, h.log.Revision)
 		}
