@@ -314,3 +314,24 @@ func TestOnlyTheProxyReachesTheChosenPortOfASite(t *testing.T) {
 	l.restart()
 	check()
 }
+
+func TestTheProxyDoesNotReachTheStore(t *testing.T) {
+	l := newEgressLab(t)
+	l.listen("/proc/thread-self/ns/net", 2379, 8080)
+	store := []string{"127.0.0.1:2379", "0.0.0.0:2379", "[::1]:2379", "[::ffff:127.0.0.1]:2379", thisNode + ":2379"}
+	l.run("proxy", "host", labelled(project.ProxyGroup, egress.NoMetadata))
+	l.run("unlabelled-proxy", "host", map[string]string{project.GroupLabel: project.ProxyGroup})
+	l.run("service", "host", labelled("shop", egress.NoMetadata))
+	check := func() {
+		l.expect(true, "service", store...)
+		for _, name := range []string{"proxy", "unlabelled-proxy"} {
+			l.expect(false, name, store...)
+			l.expect(true, name, "127.0.0.1:8080", internet+":80")
+		}
+	}
+	check()
+	require.NoError(t, l.Close())
+	l.sh("nft flush ruleset")
+	l.Engine = enginetest.Open(t, l.config)
+	check()
+}

@@ -20,8 +20,8 @@ type guest struct {
 
 func (g guest) client() confine.Client {
 	c := confine.Client{Cgroup: g.cgroup, Policy: g.limit.policy, Application: g.limit.application}
-	if c.Application == project.ProxyGroup {
-		c.Application = ""
+	if c.Application == project.ProxyGroup { // it reaches all sites, and faces the internet
+		c.Application, c.IsKeptFromStore = "", true
 	}
 	return c
 }

@@ -14,6 +14,7 @@ import (
 
 	"github.com/corebox-os/corebox/pkg/base/ruleset"
 	"github.com/corebox-os/corebox/pkg/model/egress"
+	"github.com/corebox-os/corebox/pkg/model/layout"
 )
 
 // A container's limits are written twice. The node's rules hold against a container that forges packets or edits its own rules.
@@ -40,6 +41,8 @@ type Client struct {
 	Policy string // a key of Limits.Policies, or "" for none
 	// Application keeps a cgroup from the ports of sites. It is "" for what may reach them.
 	Application string
+	// IsKeptFromStore closes the node's own store to a cgroup. The store lets every local program write.
+	IsKeptFromStore bool
 }
 
 // Limits are all that the node's rules depend on.
@@ -76,6 +79,9 @@ func (l Limits) limit(w writer) {
 	}
 	bridges, cgroups := w.chain("bridges"), w.chain("cgroups")
 	for _, c := range l.Clients {
+		if c.IsKeptFromStore {
+			w.rule(cgroups, isIn(c.Cgroup), opensTCP(), toPort(layout.ClientPort), goesToType(unix.RTN_LOCAL), reset())
+		}
 		switch {
 		case c.Bridge == "":
 			w.rule(cgroups, isIn(c.Cgroup), verdicts[c.Policy])
