@@ -66,7 +66,7 @@ func (e *Engine) withDNS(r *Record) *Record {
 // resolvConf returns the content of a container's /etc/resolv.conf.
 func (e *Engine) resolvConf(r *Record) []byte {
 	r = e.withDNS(r)
-	return machineResolver().of(r, named(r))
+	return machineResolver().of(r, named(r) || e.Networks.ServesOnHost(r.ID))
 }
 
 // usesEmbeddedDNS reports whether a running container was told to query the embedded server.
@@ -79,5 +79,5 @@ func (e *Engine) usesEmbeddedDNS(id string) bool {
 // prefersLocal reports whether the host's first server runs on the host. It may know names that
 // the others do not, so containers must ask in order, which only the embedded server ensures.
 func (c resolvConf) prefersLocal() bool {
-	return c.local() || len(c.servers) > 0 && (c.servers[0].IsLoopback() || c.servers[0].String() == network.NodeResolver)
+	return c.local() || len(c.servers) > 0 && c.servers[0].IsLoopback() || c.beginsWithNode()
 }

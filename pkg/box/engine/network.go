@@ -88,6 +88,9 @@ func (e *Engine) firstNetwork(r *Record) {
 // plugIn makes the network namespace of a container that is about to start, and puts it on
 // its networks. The record says then which addresses and ports it has.
 func (e *Engine) plugIn(r *Record) error {
+	if host := machineResolver(); host.canServeOnHost(e.withDNS(r)) && host.beginsWithNode() {
+		e.serveOnHost(r)
+	}
 	if !plugged(r) {
 		return nil
 	}
@@ -268,6 +271,9 @@ func (e *Engine) plugInAgain(r *Record) {
 	}
 	if err := e.limitGuest(r); err != nil {
 		e.config.Log.WithError(err).WithField("container", r.ID).Error("cannot filter the container's connections")
+	}
+	if machineResolver().canServeOnHost(e.withDNS(r)) && e.usesEmbeddedDNS(r.ID) {
+		e.serveOnHost(r)
 	}
 	if !plugged(r) || r.More.Outside {
 		return

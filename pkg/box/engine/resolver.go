@@ -78,7 +78,8 @@ func (c resolvConf) of(r *Record, embedded bool) []byte {
 		fmt.Fprintln(&out, "search", search)
 	}
 	options := strings.Join(c.options, " ")
-	if embedded && !strings.Contains(options, "ndots:") { // a container's name is asked for as it is, first
+	hasNeighbours := embedded && !r.Host.NetworkMode.IsHost()
+	if hasNeighbours && !strings.Contains(options, "ndots:") { // a container's name is asked for as it is, first
 		options = strings.TrimSpace(options + " ndots:0")
 	}
 	if options != "" {
@@ -93,6 +94,25 @@ func (e *Engine) serveNames(r *Record) error {
 		return err
 	}
 	return e.writeResolver(r)
+}
+
+// beginsWithNode reports whether the first server is noded, which knows names that the others deny.
+func (c resolvConf) beginsWithNode() bool {
+	return len(c.servers) > 0 && c.servers[0].String() == network.NodeResolver
+}
+
+// canServeOnHost reports whether the engine may stand between a container on the host's network and the host's servers.
+func (c resolvConf) canServeOnHost(r *Record) bool {
+	usesHostServers := r.Host.NetworkMode.IsHost() && len(r.Host.DNS) == 0
+	wouldAskItself := slices.Contains(c.servers, netip.MustParseAddr(network.Resolver))
+	return usesHostServers && !wouldAskItself && !isConfined(r)
+}
+
+// serveOnHost is no reason to fail a start: the container then asks the host's servers itself.
+func (e *Engine) serveOnHost(r *Record) {
+	if err := e.Networks.ServeOnHost(r.ID); err != nil {
+		e.config.Log.WithError(err).WithField("container", r.ID).Warn("cannot serve DNS on the host's network")
+	}
 }
 
 // writeResolver writes a container's resolv.conf in place, for it is mounted.

@@ -170,8 +170,10 @@ func (r ruler) incoming(w *wall) {
 		r.rule(ports, r.address(offsetTo(true), netip.PrefixFrom(netip.IPv6Loopback(), 128), true), verdict(expr.VerdictReturn))
 		r.rule(ports, r.address(offsetFrom(true), netip.MustParsePrefix("fe80::/10"), true), verdict(expr.VerdictReturn))
 	}
-	if !r.v6 && slices.ContainsFunc(w.ports, func(f forward) bool { return f.host.Port() == hostport.DNS }) { // the node's resolver keeps its own
-		r.rule(ports, r.address(offsetTo(false), netip.PrefixFrom(hostport.Resolver(), 32), true), verdict(expr.VerdictReturn))
+	if !r.v6 && slices.ContainsFunc(w.ports, func(f forward) bool { return f.host.Port() == hostport.DNS }) { // the node's resolvers keep their own
+		for _, resolver := range hostport.Resolvers() {
+			r.rule(ports, r.address(offsetTo(false), netip.PrefixFrom(resolver, 32), true), verdict(expr.VerdictReturn))
+		}
 	}
 	r.marking(ports, w)
 	for _, f := range w.ports {

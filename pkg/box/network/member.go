@@ -221,6 +221,9 @@ func (n *Networks) End(id string) error {
 	defer n.mu.Unlock()
 	defer n.tidyLimits()
 	n.endGuest(id)
+	if err := n.endOnHost(id); err != nil { // the container is gone in any case
+		n.log.WithError(err).Error("cannot update container DNS")
+	}
 	m := n.members[id]
 	if m == nil {
 		return nil

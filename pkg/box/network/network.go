@@ -65,6 +65,8 @@ type Networks struct {
 	limits   limits
 	peers    peers
 
+	hostClients map[string]bool // by container; see ServeOnHost
+
 	leases     []lease // the least recently used first
 	lasting    lastingPorts
 	unreadable []unreadable
@@ -79,7 +81,7 @@ type Networks struct {
 // makes the bridges again that ended with the machine. The caller goes on with
 // Restore for each container that runs, and then Restored.
 func OpenWith(db *bbolt.DB, config Config, log *logrus.Entry) (*Networks, error) {
-	n := &Networks{db: db, config: config, walled: !config.NoFirewall, log: log, all: map[string]*api.Network{}, members: map[string]*member{}}
+	n := &Networks{db: db, config: config, walled: !config.NoFirewall, log: log, all: map[string]*api.Network{}, members: map[string]*member{}, hostClients: map[string]bool{}}
 	n.limits.guests, n.peers = map[string]guest{}, newPeers()
 	var err error
 	if n.limits.metadata, err = egress.MetadataAddresses(os.Getenv(egress.MetadataVariable)); err != nil {

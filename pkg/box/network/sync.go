@@ -12,6 +12,9 @@ const restartDelay = 200 * time.Millisecond
 
 // describe returns a member for the service, or nil if there is none with that ID.
 func (n *Networks) describe(id string) *host {
+	if id == hostID {
+		return n.describeHost()
+	}
 	m := n.members[id]
 	if m == nil {
 		return nil
@@ -56,7 +59,8 @@ func (n *Networks) sync(id string) error {
 // syncAll connects to the service, starting it if a container needs it, and tells it
 // everything. The caller holds mu.
 func (n *Networks) syncAll() (err error) {
-	u, needed := update{Hosts: map[string]*host{}, Complete: true}, false
+	u := update{Hosts: map[string]*host{hostID: n.describeHost()}, Complete: true}
+	needed := u.Hosts[hostID].needsService()
 	for id := range n.members {
 		u.Hosts[id] = n.describe(id)
 		needed = needed || u.Hosts[id].needsService()
