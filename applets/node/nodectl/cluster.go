@@ -18,7 +18,7 @@ type clusterVerbs struct{ *cli.Call }
 
 func clusterCommands(call *cli.Call) []*ucli.Command {
 	c := clusterVerbs{call}
-	return slices.Concat(c.contextCommands(), c.joinCommands(), c.nodeCommands(), c.drainCommands(), c.membershipCommands(), c.unlockCommands(), c.trustCommands())
+	return slices.Concat(c.contextCommands(), c.joinCommands(), c.nodeCommands(), c.drainCommands(), c.membershipCommands(), c.unlockCommands(), c.volumeKeyCommands(), c.trustCommands())
 }
 
 // note tells the operator something beside the result.

@@ -62,6 +62,8 @@ type Cluster struct {
 	Notifications json.RawMessage `json:"notifications,omitempty"`
 	// RevokedKeys has each revocation.Record by the rest of its key. The saved groups may still list those keys.
 	RevokedKeys map[string]json.RawMessage `json:"revokedKeys,omitempty"`
+	// VolumeKeys has each escrow.VolumeKey by the rest of its key.
+	VolumeKeys map[string]json.RawMessage `json:"volumeKeys,omitempty"`
 	// Backups has no credentials and no password. See project.ClusterBackup.Public.
 	Backups project.ClusterBackup `json:"backups"`
 

@@ -162,7 +162,7 @@ func post(ctx context.Context, config *tls.Config, url string, body []byte) ([]b
 	case http.StatusForbidden:
 		return nil, refusal(text)
 	case http.StatusNotFound:
-		return nil, errors.New("its release cannot unlock disks; update it")
+		return nil, errors.New("its release is too old for this; update it")
 	}
 	return nil, errors.New(text)
 }

@@ -2,7 +2,9 @@
 // deposits its node key while it runs. When its TPM no longer unseals that, it appeals to a
 // replica, which seals the key to the TPM's new state once an operator has approved.
 //
-// The key never leaves a replica in clear, so the locked node need not be trusted. noded runs
+// The cluster also keeps the generated keys of data volumes, for its backups; see VolumeKey.
+//
+// A node key never leaves a replica in clear, so the locked node need not be trusted. noded runs
 // the Server and deposits; nodectl does the rest. See docs/adr/0062-cluster-unlock.md.
 package escrow
 

@@ -19,12 +19,14 @@ import (
 	"github.com/corebox-os/corebox/pkg/model/layout"
 )
 
-// Both requests are JSON, sent to layout.JoinPort.
+// All requests are JSON, sent to layout.JoinPort.
 const (
 	// depositPath takes a sealed.Deposit, with the node's certificate.
 	depositPath = "/v1/escrow/deposit"
 	// appealPath takes an appeal, with any certificate. The response is 202 or a tpm.Sealed.
 	appealPath = "/v1/escrow/appeal"
+	// volumePath takes a VolumeKey, with the node's certificate.
+	volumePath = "/v1/escrow/volume"
 
 	maxMessage  = 16 << 10
 	requestTime = 10 * time.Second
@@ -53,6 +55,8 @@ func (s Server) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	switch r.URL.Path {
 	case depositPath:
 		err = s.deposit(ctx, r, body)
+	case volumePath:
+		err = s.depositVolumeKey(ctx, r, body)
 	case appealPath:
 		granted, err = s.appeal(ctx, r, body)
 	default:

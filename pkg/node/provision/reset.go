@@ -4,7 +4,6 @@ package provision
 
 import (
 	"context"
-	"encoding/json"
 	"fmt"
 	"slices"
 	"strings"
@@ -54,15 +53,9 @@ func (n *Node) CheckReset(ctx context.Context) (harms []string, err error) {
 	if n.exists(stateLost) {
 		return nil, nil
 	}
-	own, _, err := n.applied()
+	storage, err := n.appliedStorage()
 	if err != nil {
 		return nil, err
-	}
-	var storage types.Storage
-	if own.Storage != "" {
-		if err := json.Unmarshal([]byte(own.Storage), &storage); err != nil {
-			return nil, fmt.Errorf("cannot read %s: %w", appliedFile, err)
-		}
 	}
 	harms = lostDisks(storage)
 	if !n.exists(handover.PartitionLink) {

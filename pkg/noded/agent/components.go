@@ -48,6 +48,7 @@ func components() []component {
 		{"tunnel", runTunnel},
 		{"updates", runUpdates},
 		{"upkeep", onReplica(runUpkeep)},
+		{"volume keys", runVolumeKeys},
 		{"workloads", runWorkloads},
 	}
 }

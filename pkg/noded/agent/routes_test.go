@@ -90,6 +90,7 @@ var admitted = map[string]string{
 	"enroll POST /v1/secrets":   members,
 	"enroll POST /v1/reach":     members + " former-node",
 	"escrow /v1/escrow/deposit": members + " former-node", // which the account of the node then refuses
+	"escrow /v1/escrow/volume":  members + " former-node",
 	"escrow /v1/escrow/appeal":  anyCertificate,
 
 	"depot /v1/groups/txn":                      deployers + " other-deployer", // the tests of gateway try the keys

@@ -18,6 +18,7 @@ import (
 	"github.com/corebox-os/corebox/pkg/app/store/keys"
 	"github.com/corebox-os/corebox/pkg/app/store/records"
 	"github.com/corebox-os/corebox/pkg/cluster/authority"
+	"github.com/corebox-os/corebox/pkg/cluster/escrow"
 	"github.com/corebox-os/corebox/pkg/cluster/notifyconf"
 	"github.com/corebox-os/corebox/pkg/cluster/registry"
 	"github.com/corebox-os/corebox/pkg/cluster/secret"
@@ -70,11 +71,11 @@ func (r Runner) RestoreBase(ctx context.Context, from saved.Cluster, setting pro
 			return fmt.Errorf("cannot restore the secret %s: %w", name, err)
 		}
 	}
-	for digest, record := range from.RevokedKeys { // BEFORE a group lists the key again
-		key := layout.RevokedKeys + digest
-		if _, err := keys.Commit(ctx, r.Status.Store, []clientv3.Cmp{keys.Unchanged(key, 0)}, clientv3.OpPut(key, string(record))); err != nil {
-			return fmt.Errorf("cannot restore the revoked SSH keys: %w", err)
-		}
+	if err := r.restoreRecords(ctx, layout.RevokedKeys, from.RevokedKeys); err != nil { // BEFORE a group lists the key again
+		return fmt.Errorf("cannot restore the revoked SSH keys: %w", err)
+	}
+	if err := r.restoreRecords(ctx, escrow.VolumeKeysPrefix, from.VolumeKeys); err != nil {
+		return fmt.Errorf("cannot restore the keys of encrypted volumes: %w", err)
 	}
 	if err := r.restoreEntries(ctx, from.Entries); err != nil {
 		return fmt.Errorf("cannot restore your entries in the store: %w", err)
@@ -84,6 +85,17 @@ func (r Runner) RestoreBase(ctx context.Context, from saved.Cluster, setting pro
 	}
 	setting.SavesCluster = true
 	return r.Writer.SetBackups(ctx, r.groups(), &setting)
+}
+
+// restoreRecords writes those that the store lacks below a prefix.
+func (r Runner) restoreRecords(ctx context.Context, prefix string, byName map[string]json.RawMessage) error {
+	for name, record := range byName {
+		key := prefix + name
+		if _, err := keys.Commit(ctx, r.Status.Store, []clientv3.Cmp{keys.Unchanged(key, 0)}, clientv3.OpPut(key, string(record))); err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
 func (r Runner) restoreSettings(ctx context.Context, text json.RawMessage) error {

@@ -15,6 +15,7 @@ import (
 	"github.com/corebox-os/corebox/pkg/app/client/plan"
 	"github.com/corebox-os/corebox/pkg/app/saved"
 	"github.com/corebox-os/corebox/pkg/app/store/records"
+	"github.com/corebox-os/corebox/pkg/cluster/escrow"
 	"github.com/corebox-os/corebox/pkg/cluster/pki"
 	"github.com/corebox-os/corebox/pkg/cluster/registry"
 	"github.com/corebox-os/corebox/pkg/cluster/storetest"
@@ -44,6 +45,7 @@ func TestARecoveryKeepsKeysRevoked(t *testing.T) {
 	record, err := json.Marshal(revocation.Record{Key: fingerprint, IsRevoked: true})
 	require.NoError(t, err)
 	from := saved.Cluster{Settings: json.RawMessage(settings), RevokedKeys: map[string]json.RawMessage{name: record}}
+	from.VolumeKeys = map[string]json.RawMessage{"n1/ab": json.RawMessage(`{"node": "n1", "key": "generated"}`)}
 	restore := func() (stored revocation.Record) {
 		require.NoError(t, r.RestoreBase(t.Context(), from, project.ClusterBackup{}, plan.Recovery{}))
 		reply, err := store.Get(t.Context(), layout.RevokedKeys+name)
@@ -53,6 +55,9 @@ func TestARecoveryKeepsKeysRevoked(t *testing.T) {
 		return stored
 	}
 	require.Equal(t, revocation.Record{Key: fingerprint, IsRevoked: true}, restore())
+	volumeKeys, err := escrow.VolumeKeys(t.Context(), store)
+	require.NoError(t, err)
+	require.Equal(t, []escrow.VolumeKey{{Node: "n1", Key: "generated"}}, volumeKeys)
 
 	require.NoError(t, r.StoreRevocations(t.Context(), []revocation.Record{{Key: fingerprint}}))
 	require.False(t, restore().IsRevoked, "a recovery that goes on keeps what the owner has decided since")

@@ -21,6 +21,7 @@ import (
 	"github.com/corebox-os/corebox/pkg/app/store/blobstore"
 	"github.com/corebox-os/corebox/pkg/app/store/keys"
 	"github.com/corebox-os/corebox/pkg/app/store/records"
+	"github.com/corebox-os/corebox/pkg/cluster/escrow"
 	"github.com/corebox-os/corebox/pkg/cluster/mirror"
 	"github.com/corebox-os/corebox/pkg/cluster/registry"
 	"github.com/corebox-os/corebox/pkg/model/layout"
@@ -44,7 +45,7 @@ func configuration() []mirror.Range {
 	return []mirror.Range{
 		{Key: layout.Backups}, {Key: layout.Recovery}, {Key: layout.Settings}, {Key: layout.Trust}, {Key: notificationsKey}, {Key: kubernetesKey},
 		mirror.Prefix(layout.Nodes), mirror.Prefix(keys.Rollouts), mirror.Prefix(layout.SecretValues), mirror.Prefix(layout.RevokedKeys),
-		mirror.Prefix(layout.Places), mirror.Prefix(layout.Owed),
+		mirror.Prefix(layout.Places), mirror.Prefix(layout.Owed), mirror.Prefix(escrow.VolumeKeysPrefix),
 	}
 }
 
@@ -75,7 +76,7 @@ func (e *export) get(ctx context.Context, key string) (value []byte, err error) 
 }
 
 func (e *export) run(ctx context.Context) error {
-	for _, step := range []func(context.Context) error{e.readSettings, e.readNodes, e.readSecrets, e.readRevokedKeys, e.readGroups, e.readEntries} {
+	for _, step := range []func(context.Context) error{e.readSettings, e.readNodes, e.readSecrets, e.readRevokedKeys, e.readVolumeKeys, e.readGroups, e.readEntries} {
 		if err := step(ctx); err != nil {
 			return err
 		}
@@ -132,6 +133,17 @@ func (e *export) readRevokedKeys(ctx context.Context) error {
 	return e.each(ctx, mirror.Prefix(layout.RevokedKeys), func(key string, value []byte) {
 		if json.Valid(value) { // the nodes skip a damaged record too
 			e.RevokedKeys[strings.TrimPrefix(key, layout.RevokedKeys)] = value
+		}
+	})
+}
+
+func (e *export) readVolumeKeys(ctx context.Context) error {
+	e.VolumeKeys = map[string]json.RawMessage{}
+	return e.each(ctx, mirror.Prefix(escrow.VolumeKeysPrefix), func(key string, value []byte) {
+		if json.Valid(value) {
+			e.VolumeKeys[strings.TrimPrefix(key, escrow.VolumeKeysPrefix)] = value
+		} else {
+			e.Gaps = append(e.Gaps, fmt.Sprintf("it lacks the key of a volume, because %s is damaged; delete that", key))
 		}
 	})
 }

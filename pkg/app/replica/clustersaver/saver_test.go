@@ -23,6 +23,7 @@ import (
 	"github.com/corebox-os/corebox/pkg/app/store/keys"
 	"github.com/corebox-os/corebox/pkg/app/store/records"
 	"github.com/corebox-os/corebox/pkg/app/transfer"
+	"github.com/corebox-os/corebox/pkg/cluster/escrow"
 	"github.com/corebox-os/corebox/pkg/cluster/local"
 	"github.com/corebox-os/corebox/pkg/cluster/pki"
 	"github.com/corebox-os/corebox/pkg/cluster/registry"
@@ -316,4 +317,12 @@ func TestAGroupWhoseRecordIsDamagedIsNamed(t *testing.T) {
 		f.after(0)
 		require.Regexp(t, "it lacks shop", f.last().Gaps)
 	}
+}
+
+func TestTheKeyOfAVolumeIsSavedAtOnce(t *testing.T) {
+	f := newFixture(t)
+	require.NotEmpty(t, f.after(0))
+	f.put(escrow.VolumeKeysPrefix+"n1/ab", `{"key":"generated"}`)
+	require.NotEmpty(t, f.after(time.Minute))
+	require.Equal(t, map[string]json.RawMessage{"n1/ab": json.RawMessage(`{"key":"generated"}`)}, f.last().VolumeKeys)
 }
