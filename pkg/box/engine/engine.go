@@ -24,6 +24,7 @@ import (
 
 	"github.com/corebox-os/corebox/pkg/base/tasks"
 	"github.com/corebox-os/corebox/pkg/box/image"
+	"github.com/corebox-os/corebox/pkg/box/internal/datadisks"
 	_ "github.com/corebox-os/corebox/pkg/box/internal/pid1" // the program is also the init of containers
 	"github.com/corebox-os/corebox/pkg/box/internal/volume"
 	"github.com/corebox-os/corebox/pkg/box/network"
@@ -94,6 +95,8 @@ type Engine struct {
 	tasks   tasks.Group
 	proxies atomic.Int32 // see NoteProxy
 	ending  atomic.Bool  // with the machine: what stops now is to run after its start
+
+	dataDisks datadisks.Guard
 }
 
 // Open reads what there is in config's folders and takes the containers that run under its

@@ -101,6 +101,9 @@ func (e *Engine) launch(r *Record) (*shim.Starting, error) {
 	if err := deployed.CheckDisks(nodeRoot(), r.Config.Labels); err != nil {
 		return nil, err
 	}
+	if err := e.checkDataDisks(r); err != nil {
+		return nil, err
+	}
 	if err := e.clean(r.ID); err != nil { // after a power cut
 		return nil, err
 	}
