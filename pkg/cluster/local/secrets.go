@@ -18,13 +18,14 @@ import (
 
 // The directories of the secrets that this node was given. Each has a file for each secret.
 const (
-	SecretsDir     = "/run/corebox/secrets"       // the values
-	SecretStateDir = "/run/corebox/secrets.state" // their versions, and the restarts that are owed
+	SecretsDir        = "/run/corebox/secrets"         // the values
+	SecretStateDir    = "/run/corebox/secrets.state"   // their versions, and the restarts that are owed
+	EarlierSecretsDir = "/run/corebox/secrets.earlier" // the values that were replaced, which logs may still have
 )
 
 // RemoveSecrets deletes all secrets from a node that is no longer a member.
 func (r Root) RemoveSecrets() error {
-	return errors.Join(os.RemoveAll(r.Path(SecretsDir)), os.RemoveAll(r.Path(SecretStateDir)))
+	return errors.Join(os.RemoveAll(r.Path(SecretsDir)), os.RemoveAll(r.Path(EarlierSecretsDir)), os.RemoveAll(r.Path(SecretStateDir)))
 }
 
 // minRedacted keeps a value such as "yes" from being replaced everywhere, which would give it away.
@@ -35,10 +36,12 @@ const minRedacted = 6
 // and for what a program gets of a KEY=VALUE line.
 func (r Root) SecretRedactor() *strings.Replacer {
 	var lines, values []string
-	entries, _ := os.ReadDir(r.Path(SecretsDir)) // it is missing until a secret arrives
-	for _, entry := range entries {
-		value, _ := os.ReadFile(filepath.Join(r.Path(SecretsDir), entry.Name())) // it may just have been deleted
-		values = append(values, string(value))
+	for _, dir := range []string{SecretsDir, EarlierSecretsDir} { // in this order, or a value that is being replaced is missed
+		entries, _ := os.ReadDir(r.Path(dir)) // it is missing until a secret arrives
+		for _, entry := range entries {
+			value, _ := os.ReadFile(filepath.Join(r.Path(dir), entry.Name())) // it may just have been deleted
+			values = append(values, string(value))
+		}
 	}
 	for _, l := range project.Locals(string(r)) {
 		values = append(values, l.Hidden()...)

@@ -98,6 +98,9 @@ func (f files) install(s secret.Secret, proof *workload.Proof) error {
 		if err := f.save(s.Name, record{Owed: owed, Proof: proof}); err != nil {
 			return err
 		}
+		if err := f.keepForRedaction(s); err != nil {
+			return err
+		}
 		if err := f.write(s, uid, gid); err != nil {
 			return err
 		}
@@ -172,7 +175,7 @@ func (f files) write(s secret.Secret, uid, gid int) error {
 
 // remove deletes the record last, so that an interrupted removal is repeated.
 func (f files) remove(name string) error {
-	for _, path := range []string{f.valuePath(name), f.stagedPath(name), f.recordPath(name)} {
+	for _, path := range []string{f.valuePath(name), f.stagedPath(name), f.earlierPath(name), f.recordPath(name)} {
 		if err := os.RemoveAll(path); err != nil {
 			return err
 		}
