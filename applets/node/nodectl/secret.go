@@ -40,7 +40,7 @@ func secretCommands(call *cli.Call) []*ucli.Command {
 			}, {
 				Name: "delete", Usage: "Delete a secret from the store and from the nodes", ArgsUsage: "NAME", Description: "sudo nodectl secret delete db-password",
 				Flags: []ucli.Flag{
-					&ucli.BoolFlag{Name: "force", Usage: "also if an application needs it"}, ctl.CredentialsFlag(), ctl.TimeoutFlag(20 * time.Second),
+					&ucli.BoolFlag{Name: "force", Usage: "also if an application or a unit needs it"}, ctl.CredentialsFlag(), ctl.TimeoutFlag(20 * time.Second),
 				},
 				Action: c.delete,
 			}, {

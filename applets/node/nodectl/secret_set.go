@@ -37,7 +37,7 @@ func secretSetFlags() []ucli.Flag {
 		&ucli.StringFlag{Name: "mode", Usage: "the file's `MODE`: 0400, 0440, 0600 or 0640", DefaultText: "as before, or 0400"},
 		&ucli.StringSliceFlag{Name: "restart", Usage: "restart `UNIT` when the file changes; may be repeated; '' is none", DefaultText: "as before"},
 		&ucli.StringSliceFlag{Name: "restart-container", Usage: "restart the container `NAME` when the file changes; may be repeated; '' is none", DefaultText: "as before"},
-		&ucli.BoolFlag{Name: "force", Usage: "also if the selector leaves out a node where an application needs the secret"},
+		&ucli.BoolFlag{Name: "force", Usage: "also if the selector leaves out a node where an application or a unit needs the secret"},
 		&ucli.BoolFlag{Name: "no-wait", Usage: "return when the store has the secret"},
 		ctl.CredentialsFlag(), ctl.TimeoutFlag(2*time.Minute),
 	)

@@ -28,6 +28,11 @@ type Preview struct {
 	Logins []Login `json:"logins,omitempty"`
 }
 
+// A SecretUser is a unit that waits for a secret, or names its file.
+type SecretUser struct {
+	Unit string `json:"unit"`
+}
+
 // A Read is a service that would be told of a changed file.
 type Read struct {
 	Unit string      `json:"unit"`

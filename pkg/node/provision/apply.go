@@ -73,6 +73,9 @@ func (n *Node) Apply(ctx context.Context, d Document, trial time.Duration) (made
 		if err != nil {
 			return err
 		}
+		if err := n.checkSecrets(n.secretNeeds(changes)); err != nil { // of a new unit, which waits
+			n.logf("warning: %v", err)
+		}
 		if trial > 0 { // first, so that it also fires if this process dies
 			if err := n.startTimer(trial); err != nil {
 				return err

@@ -5,6 +5,7 @@ package provision
 import (
 	"context"
 	"slices"
+	"time"
 
 	"github.com/corebox-os/corebox/pkg/node/change"
 	"github.com/corebox-os/corebox/pkg/node/config"
@@ -35,6 +36,11 @@ func (n *Node) PreviewGroup(ctx context.Context, d GroupDocument) (p plan.Previe
 	var sw *unitSwitch
 	if err == nil {
 		sw, err = n.planGroupSwitch(changes)
+	}
+	if err == nil {
+		briefly, cancel := context.WithTimeout(ctx, 2*time.Second) // the node may just have got the label for a secret
+		defer cancel()
+		err = n.awaitSecrets(briefly, n.secretNeeds(changes))
 	}
 	if err != nil {
 		return plan.Preview{Refusal: err.Error()}, nil

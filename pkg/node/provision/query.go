@@ -8,6 +8,7 @@ import (
 	"encoding/json"
 	"fmt"
 	"io"
+	"os"
 	"os/exec"
 
 	"github.com/corebox-os/corebox/pkg/model/sshconfig/revocation"
@@ -25,6 +26,7 @@ type Query struct {
 	Preview *GroupDocument `json:"preview,omitempty"`
 	Drift   []string       `json:"drift,omitempty"` // of these groups
 	Logins  bool           `json:"logins,omitempty"`
+	Secret  string         `json:"secret,omitempty"` // whose users are wanted
 	// Revocations are carried out, unless IsDryRun is set.
 	Revocations []revocation.Record `json:"revocations,omitempty"`
 	IsDryRun    bool                `json:"dryRun,omitempty"`
@@ -35,7 +37,8 @@ type Response struct {
 	Preview plan.Preview `json:"preview"`
 	Drift   []plan.Drift `json:"drift"`
 	Logins  []plan.Login `json:"logins"`
-	Held    []string     `json:"held"` // see Revoke
+	Held    []string     `json:"held"`  // see Revoke
+	Users   []string     `json:"users"` // the units that use the secret
 	// IsBehind says in a dry run that sshd does not follow all of the revocations yet.
 	IsBehind bool `json:"behind"`
 }
@@ -69,6 +72,8 @@ func (n *Node) Respond(ctx context.Context, in io.Reader, out io.Writer) error {
 		r.Preview, err = n.PreviewGroup(ctx, *q.Preview)
 	case q.Drift != nil:
 		r.Drift, err = n.GroupDrift(q.Drift)
+	case q.Secret != "":
+		r.Users = unitsUsing(q.Secret, os.DirFS(n.path("/")), nil)
 	case q.IsDryRun:
 		var c change.Change
 		c, r.Held, err = n.planRevocations(q.Revocations)

@@ -153,6 +153,11 @@ func (n *Node) beginTrial(ctx context.Context, t Trial) (trialState, error) {
 	if err := n.checkAccess(changes); err != nil && !t.Restore {
 		return state, err
 	}
+	if !t.Restore {
+		if err := n.awaitSecrets(ctx, n.secretNeeds(changes)); err != nil {
+			return state, err
+		}
+	}
 	if err := n.prefetch(ctx, changes); err != nil && !t.Restore {
 		return state, err
 	}

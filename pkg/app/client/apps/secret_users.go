@@ -2,18 +2,21 @@ package apps
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"maps"
 	"slices"
 
+	"github.com/corebox-os/corebox/pkg/app/client/catalog"
 	"github.com/corebox-os/corebox/pkg/app/client/facts"
+	"github.com/corebox-os/corebox/pkg/app/client/nodeapi"
 	"github.com/corebox-os/corebox/pkg/app/client/plan"
 	"github.com/corebox-os/corebox/pkg/model/project"
 )
 
-// A SecretUser is a service or a site that cannot start or serve without a secret.
+// A SecretUser is a service, a site or a unit that cannot start or serve without a secret.
 type SecretUser struct {
-	Name  string   // APPLICATION/SERVICE, or a URL
+	Name  string   // APPLICATION/SERVICE, a URL, or the name of a unit
 	Nodes []string // that need the secret for it
 }
 
@@ -34,7 +37,32 @@ func (c *Client) SecretUsers(ctx context.Context, secret string) ([]SecretUser, 
 		}
 		states = append(states, found.Now)
 	}
-	return secretUsers(states, secret), nil
+	units, err := c.unitsUsing(ctx, r.Catalog, secret)
+	return append(secretUsers(states, secret), units...), err
+}
+
+// unitsUsing knows the units of groups from the store. Only a node that is up can name its other units.
+func (c *Client) unitsUsing(ctx context.Context, cluster *catalog.Catalog, secret string) (users []SecretUser, err error) {
+	nodesOf, err := cluster.UnitsUsing(ctx, secret)
+	if err != nil {
+		return nil, err
+	}
+	live, err := cluster.NodesWithSecret(ctx, secret)
+	if err != nil {
+		return nil, err
+	}
+	for _, response := range nodeapi.SecretUsers(ctx, c.Nodes, live, secret) {
+		if response.Err != nil && !errors.Is(response.Err, errors.ErrUnsupported) {
+			return nil, fmt.Errorf("cannot tell whether a unit on %s needs the secret: %w; --force goes on without that", response.Node, response.Err)
+		}
+		for _, user := range response.Values {
+			nodesOf[user.Unit] = append(nodesOf[user.Unit], response.Node)
+		}
+	}
+	for _, unit := range slices.Sorted(maps.Keys(nodesOf)) {
+		users = append(users, SecretUser{Name: unit, Nodes: slices.Compact(slices.Sorted(slices.Values(nodesOf[unit])))})
+	}
+	return users, nil
 }
 
 func secretUsers(applications []plan.State, secret string) (users []SecretUser) {

@@ -37,6 +37,12 @@ func Logins(ctx context.Context, t Transport, nodes []registry.Node, keys ...str
 	return Ask[plan.Logins](ctx, t, nodes, func(string) Request { return r })
 }
 
+// SecretUsers returns the units of each node that use a secret.
+func SecretUsers(ctx context.Context, t Transport, nodes []registry.Node, secret string) []Response[plan.SecretUser] {
+	r := Request{Path: "/v1/secret-users?" + withTimeout(url.Values{"secret": {secret}}), Timeout: surveyTimeout}
+	return Ask[plan.SecretUser](ctx, t, nodes, func(string) Request { return r })
+}
+
 func withTimeout(values url.Values) string {
 	values.Set("timeout", surveyTimeout.String())
 	return values.Encode()

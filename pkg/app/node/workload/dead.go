@@ -33,6 +33,7 @@ type Watch struct {
 	sight      sight
 	ofUnits    map[string]history        // by name
 	ofEngine   map[string]history        // by a container's ID
+	waitsSince map[string]time.Time      // for a secret, by unit
 	described  map[string]project.Member // by part or container
 	groupUnits []string
 	owners     map[string]string // by unit, the group whose config alone has it
@@ -53,13 +54,20 @@ type Comparison struct {
 
 // DeadUnits returns what is wrong with the units. It starts no process on a node without workloads.
 func (w *Watch) DeadUnits(ctx context.Context, now time.Time) (dead []finding.Finding, err error) {
-	histories := map[string]history{}
+	histories, waitsSince := map[string]history{}, map[string]time.Time{}
 	units, err := w.showUnits(ctx, w.units())
 	for _, u := range units {
 		histories[u.name] = w.ofUnits[u.name].observe(u.restarts, now)
 		f := finding.Finding{Kind: finding.Workload, Who: "it", Remedy: finding.See(finding.Nodectl("logs", "--unit", u.name))}
 		f.Name, f.Application = u.name, w.owners[u.name]
+		secret := w.awaitedSecret(u)
+		if secret != "" {
+			waitsSince[u.name] = cmp.Or(w.waitsSince[u.name], now)
+		}
 		switch {
+		case secret != "" && now.Sub(waitsSince[u.name]) >= secretDelay:
+			f.Cause = fmt.Sprintf("waits for the secret %s, which the node does not have", secret)
+			f.Remedy = finding.See(finding.Nodectl("secret", "list"))
 		case u.state == "failed":
 			f.Cause = fmt.Sprintf("has failed (%s)", u.result)
 		case u.state != "inactive" && histories[u.name].loops(u.restarting(), now):
@@ -69,7 +77,7 @@ func (w *Watch) DeadUnits(ctx context.Context, now time.Time) (dead []finding.Fi
 		}
 		dead = append(dead, f)
 	}
-	w.ofUnits = histories
+	w.ofUnits, w.waitsSince = histories, waitsSince
 	return dead, err
 }
 

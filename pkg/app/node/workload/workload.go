@@ -58,6 +58,8 @@ type unit struct {
 	restarts                       int    // automatic restarts
 	barred                         bool   // by the condition of its lock, on a standby
 	standsBy                       bool   // it has a lock that the node does not hold
+	hasJob                         bool
+	requires                       []string
 }
 
 func (u unit) restarting() bool { return strings.HasPrefix(u.sub, "auto-restart") }
@@ -78,7 +80,7 @@ func (n Node) showUnits(ctx context.Context, names []string) (units []unit, err 
 	if len(names) == 0 {
 		return nil, nil
 	}
-	const properties = "Id,LoadState,ActiveState,SubState,Result,InvocationID,NRestarts,ConditionResult,ConditionTimestampMonotonic,DropInPaths"
+	const properties = "Id,LoadState,ActiveState,SubState,Result,InvocationID,NRestarts,ConditionResult,ConditionTimestampMonotonic,DropInPaths,Job,Requires"
 	text, err := systemd.Show(ctx, string(n.Root), systemd.Query{Properties: properties, Units: names})
 	for block := range strings.SplitSeq(text, "\n\n") {
 		p := map[string]string{}
@@ -88,6 +90,7 @@ func (n Node) showUnits(ctx context.Context, names []string) (units []unit, err 
 		}
 		u := unit{name: p["Id"], load: p["LoadState"], state: p["ActiveState"], sub: p["SubState"], result: p["Result"], invocation: p["InvocationID"]}
 		u.restarts, _ = strconv.Atoi(p["NRestarts"]) // only services have it
+		u.hasJob, u.requires = p["Job"] != "", strings.Fields(p["Requires"])
 		wasSkipped := p["ConditionResult"] == "no" && p["ConditionTimestampMonotonic"] != "0"
 		u.barred = wasSkipped && strings.Contains(p["DropInPaths"], "/"+lockfile.DropIn)
 		u.standsBy = project.UnitStandsBy(string(n.Root), p["DropInPaths"])

@@ -18,13 +18,14 @@ import (
 	"github.com/corebox-os/corebox/pkg/node/provision"
 )
 
-// This file has the routes for the configs of nodes: what a group's next config would do, drift, and who can log in.
+// This file has the routes for the configs of nodes: what a group's next config would do, drift, who can log in, and which units use a secret.
 
 func (s Server) handleConfigs(mux *http.ServeMux, stall time.Duration) {
 	mux.Handle("POST "+groupsPath+"{name}/preview", ofGroup(stall, preview))
 	mux.Handle("POST "+groupsPath+"{name}/reapply", ofGroup(stall, s.reapply))
 	mux.Handle("GET /v1/drift", stream(stall, drift))
 	mux.Handle("GET /v1/logins", stream(stall, logins))
+	mux.Handle("GET /v1/secret-users", stream(stall, secretUsers))
 }
 
 // isDeployersConfig reports whether a deployer asks about its own groups. It may plan only where it is root already.
@@ -101,4 +102,23 @@ func logins(ctx context.Context, values url.Values, out *response[plan.Logins]) 
 		return err
 	}
 	return out.send(plan.Logins{All: response.Logins, Needed: response.Held, IsBehind: response.IsBehind})
+}
+
+// secretUsers sends each unit that uses the secret in the parameter secret.
+func secretUsers(ctx context.Context, values url.Values, out *response[plan.SecretUser]) error {
+	ctx, cancel, err := withTimeout(ctx, values)
+	if err != nil {
+		return err
+	}
+	defer cancel()
+	response, err := provision.Query{Secret: values.Get("secret")}.Ask(ctx)
+	if err != nil {
+		return err
+	}
+	for _, unit := range response.Users {
+		if err := out.send(plan.SecretUser{Unit: unit}); err != nil {
+			return err
+		}
+	}
+	return out.start()
 }

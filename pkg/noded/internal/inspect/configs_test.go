@@ -23,6 +23,7 @@ func TestDeployerAsksOnlyAboutItsOwnConfigs(t *testing.T) {
 		"/v1/drift?group=web&group=db":   layout.Deployer,
 		"/v1/drift?group=web&group=team": layout.Operator,
 		"/v1/drift":                      layout.Operator,
+		"/v1/secret-users":               layout.Operator,
 		"/v1/logins":                     layout.Operator,
 		"/v1/groups/web/preview":         layout.Deployer,
 		"/v1/groups/web/reapply":         layout.Deployer,
