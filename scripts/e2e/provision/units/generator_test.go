@@ -41,8 +41,7 @@ func newWorld(t *testing.T) sequence.World {
 	w := &world{Lab: lab.NewOf(t, sequence.Build(t)), layers: map[string][]item{}}
 	w.publish = serveRegistry(w.Lab)
 	w.publish("base")
-	w.node = w.Add()
-	w.Write(w.node.Dir+"/etc/docker/daemon.json", `{"insecure-registries": ["`+registryAddress+`"]}`)
+	w.node = addNode(w.Lab)
 	w.Boot()
 	w.FormCluster(1)
 	w.node.Run("docker pull " + baseImage)

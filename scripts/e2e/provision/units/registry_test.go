@@ -46,3 +46,10 @@ func serveRegistry(l *lab.Lab) (publish func(tag string)) {
 		l.Check(remote.Write(reference, image))
 	}
 }
+
+// addNode returns a node that pulls from the registry.
+func addNode(l *lab.Lab) *lab.Node {
+	n := l.Add()
+	l.Write(n.Dir+"/etc/docker/daemon.json", `{"insecure-registries": ["`+registryAddress+`"]}`)
+	return n
+}
