@@ -43,7 +43,7 @@ func openGroup() (fd int, err error) {
 }
 
 // mark follows no symbolic link.
-func mark(group int, path string) (handle, error) {
+func mark(group int, g gate, path string) (handle, error) {
 	how := unix.OpenHow{Flags: unix.O_RDONLY | unix.O_DIRECTORY | unix.O_CLOEXEC, Resolve: unix.RESOLVE_NO_SYMLINKS}
 	dir, err := unix.Openat2(unix.AT_FDCWD, path, &how)
 	if err != nil {
@@ -59,6 +59,7 @@ func mark(group int, path string) (handle, error) {
 	if err != nil {
 		return handle{}, err
 	}
+	_ = unix.FanotifyMark(g.group, unix.FAN_MARK_ADD, openEvents, dir, "") // without it, more writers are unknown
 	return handle{found.Type(), string(found.Bytes())}, unix.FanotifyMark(group, unix.FAN_MARK_ADD, allEvents, dir, "")
 }
 

@@ -2,10 +2,12 @@ package writers
 
 import (
 	"fmt"
+	"maps"
 	"os"
 	"regexp"
 	"slices"
 	"strings"
+	"sync"
 	"time"
 
 	"github.com/corebox-os/corebox/pkg/model/project"
@@ -38,23 +40,43 @@ func identityOf(cgroups, cmdline string) identity {
 
 // identities remembers processes for a time in which no PID is used again.
 type identities struct {
-	byPID map[int32]identity
-	since time.Time
+	mu     sync.Mutex
+	byPID  map[int32]sighting
+	pruned time.Time
 }
+
+type sighting struct {
+	identity
+	at time.Time
+}
+
+const (
+	// freshFor is how long a process is not looked at again.
+	freshFor = time.Second
+	// rememberedFor is how long the events of a process that has exited may be waiting.
+	rememberedFor = 30 * time.Second
+)
 
 func (all *identities) of(pid int32) identity {
 	if pid == 0 { // it is outside the node's PID namespace
 		return identity{kind: Others}
 	}
-	if time.Since(all.since) > time.Second {
-		all.byPID, all.since = map[int32]identity{}, time.Now()
+	all.mu.Lock()
+	defer all.mu.Unlock()
+	if time.Since(all.pruned) > freshFor {
+		maps.DeleteFunc(all.byPID, func(_ int32, s sighting) bool { return time.Since(s.at) > rememberedFor })
+		all.pruned = time.Now()
 	}
-	found, isKnown := all.byPID[pid]
-	if !isKnown {
-		cgroups, _ := os.ReadFile(fmt.Sprintf("/proc/%d/cgroup", pid))  // the process may be gone
-		cmdline, _ := os.ReadFile(fmt.Sprintf("/proc/%d/cmdline", pid)) // likewise
-		found = identityOf(string(cgroups), string(cmdline))
-		all.byPID[pid] = found
+	last, isKnown := all.byPID[pid]
+	if isKnown && time.Since(last.at) < freshFor {
+		return last.identity
 	}
+	cgroups, _ := os.ReadFile(fmt.Sprintf("/proc/%d/cgroup", pid))  // the process may be gone
+	cmdline, _ := os.ReadFile(fmt.Sprintf("/proc/%d/cmdline", pid)) // likewise
+	if isKnown && len(cmdline) == 0 {
+		return last.identity
+	}
+	found := identityOf(string(cgroups), string(cmdline))
+	all.byPID[pid] = sighting{found, time.Now()}
 	return found
 }

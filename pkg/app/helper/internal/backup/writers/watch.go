@@ -25,19 +25,20 @@ const (
 	backlog = 1 << 14
 )
 
-// A watch has two goroutines. One does nothing but identify the writers, because a program such as rm exits within a
-// millisecond of its write. The other does the rest, as steps in the order of the events.
+// A watch has a goroutine for its gate, and two more. One does nothing but identify the writers, because a program such as rm
+// opens nothing, and exits within a millisecond. The other does the rest, as steps in the order of the events.
 type watch struct {
 	path     string
 	group    int
+	gate     gate
+	known    *identities
 	classify func(container string) Set
 	steps    chan func()
 	stop     chan struct{}
 	running  sync.WaitGroup
 
-	reading sync.Mutex // for the next two
+	reading sync.Mutex // for buffer
 	buffer  []byte
-	known   identities
 
 	// Only steps use the rest.
 	dirs    map[handle]string
@@ -55,17 +56,24 @@ func startWatch(path string, classify func(container string) Set) (*watch, error
 	if err != nil {
 		return nil, err
 	}
+	g, err := openGate()
+	if err != nil {
+		return nil, errors.Join(err, unix.Close(group))
+	}
 	w := &watch{
+		gate: g, known: &identities{byPID: map[int32]sighting{}},
 		path: path, group: group, classify: classify, steps: make(chan func(), backlog), stop: make(chan struct{}),
 		buffer: make([]byte, 64<<10), dirs: map[handle]string{}, log: Log{},
 	}
+	w.running.Go(func() { g.admit(w.known) })
 	if info.IsDir() {
 		w.markTree(path)
 	} else {
 		w.markDir(filepath.Dir(path))
 	}
 	if w.failure != nil {
-		return nil, errors.Join(w.failure, unix.Close(group))
+		w.close()
+		return nil, w.failure
 	}
 	w.running.Go(w.readUntilStopped)
 	w.running.Go(func() {
@@ -78,6 +86,7 @@ func startWatch(path string, classify func(container string) Set) (*watch, error
 
 func (w *watch) close() {
 	close(w.stop)
+	_ = w.gate.file.Close() // which lets all pass
 	w.running.Wait()
 	_ = unix.Close(w.group) // it was only read
 }
@@ -92,7 +101,7 @@ func (w *watch) markTree(top string) {
 }
 
 func (w *watch) markDir(name string) {
-	dir, err := mark(w.group, name)
+	dir, err := mark(w.group, w.gate, name)
 	switch {
 	case err == nil:
 		w.dirs[dir] = name
@@ -107,7 +116,9 @@ func (w *watch) readUntilStopped() {
 	runtime.LockOSThread() // the thread ends with this goroutine
 
 	priority := unix.SchedAttr{Policy: unix.SCHED_FIFO, Priority: 1, Flags: unix.SCHED_FLAG_RESET_ON_FORK}
-	_ = unix.SchedSetAttr(0, &priority, 0) // without it, more writers are unknown
+	if unix.SchedSetAttr(0, &priority, 0) != nil { // its cgroup may have no time for that
+		_ = unix.Setpriority(unix.PRIO_PROCESS, unix.Gettid(), -20) // without it, more writers are unknown
+	}
 	for {
 		select {
 		case <-w.stop:

@@ -86,6 +86,22 @@ func TestWritersAreObserved(t *testing.T) {
 	require.Equal(t, Others, log[dir+"/data/a/b/feed"].Content)
 }
 
+func TestAWriterThatExitsAtOnceIsKnown(t *testing.T) {
+	need.Root(t)
+	dir, err := filepath.EvalSymlinks(t.TempDir())
+	require.NoError(t, err)
+	w, err := startWatch(dir, func(string) Set { return Others })
+	require.NoError(t, err)
+	defer w.close()
+	w.reading.Lock() // as if the node were busy
+	err = exec.Command("sh", "-c", `echo >"$0"/file`, dir).Run()
+	w.reading.Unlock()
+	require.NoError(t, err)
+	log := Log{}
+	require.NoError(t, w.addTo(log))
+	require.Equal(t, Others, log.Of(dir+"/file", true))
+}
+
 func FuzzParseEvents(f *testing.F) {
 	f.Add(make([]byte, 64))
 	f.Fuzz(func(t *testing.T, buffer []byte) {
