@@ -18,7 +18,7 @@ import (
 
 // fill gives a staged file each block that it lacks and that the node has. It may create the file.
 func (s *stager) fill(ctx context.Context, f file) (isComplete bool, err error) {
-	staged, err := os.OpenFile(s.stagedPath(f), os.O_RDWR|os.O_CREATE, 0o600)
+	staged, err := os.OpenFile(s.stagedPath(f), os.O_RDWR|os.O_CREATE|unix.O_NONBLOCK, 0o600) // which saves Go four calls of fcntl
 	if err != nil {
 		return false, err
 	}
@@ -178,7 +178,7 @@ func detach(from, to string) error {
 		return errors.New("the snapshot has another type of file")
 	}
 	if info.Sys().(*syscall.Stat_t).Nlink == 1 {
-		return os.Rename(from, to)
+		return unix.Rename(from, to)
 	}
 	in, err := os.Open(from)
 	if err != nil {

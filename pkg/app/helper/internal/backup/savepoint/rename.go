@@ -20,8 +20,23 @@ type renamer struct {
 	rollback
 	root      *os.Root
 	failpoint func() error
+	staging   *os.File
+	parent    *openDir
 	// A volume with a size is a project of its own, whose quota the staged files and the leftover are not part of.
 	project, outerProject uint32
+}
+
+// An openDir is the directory of the last name, in which the next one usually is too.
+type openDir struct {
+	name string
+	file *os.File
+}
+
+func (d *openDir) close() {
+	if d.file != nil {
+		_ = d.file.Close() // it is only a directory
+	}
+	*d = openDir{}
 }
 
 func (r rollback) withRenamer(use func(renamer) error) error {
@@ -30,7 +45,13 @@ func (r rollback) withRenamer(use func(renamer) error) error {
 		return err
 	}
 	defer func() { _ = root.Close() }() // it is only a directory
-	n := renamer{rollback: r, root: root, outerProject: quota.ProjectOf(r.Staging)}
+	n := renamer{rollback: r, root: root, parent: &openDir{}, outerProject: quota.ProjectOf(r.Staging)}
+	defer n.parent.close()
+	n.staging, err = root.OpenFile(n.at(r.Staging, ""), os.O_RDONLY|unix.O_DIRECTORY, 0)
+	if err != nil {
+		return err
+	}
+	defer func() { _ = n.staging.Close() }() // it is only a directory
 	n.project = n.outerProject
 	if info, err := os.Lstat(r.Path); err == nil && info.IsDir() {
 		n.project = quota.ProjectOf(r.Path)
@@ -72,7 +93,12 @@ func (n renamer) carryOutPhase(p phase) error {
 		}
 		buffer := make([]byte, treecopy.XattrMax)
 		return forEach(n, n.Change.Finishing, func(f file) error {
-			return n.inParent(f.Name, func(dir int, base string) error { return f.SetAttributes(dir, base, buffer) })
+			return n.inParent(f.Name, func(dir int, base string) error {
+				if f.isRegular() && f.IsAt(dir, base, buffer) { // restic has set them
+					return nil
+				}
+				return f.SetAttributes(dir, base, buffer)
+			})
 		})
 	}
 	return nil
@@ -102,13 +128,16 @@ func (n renamer) exists(name string) bool {
 }
 
 func (n renamer) inParent(name string, use func(dir int, base string) error) error {
-	inRoot := n.at(n.Path, name)
-	parent, err := n.root.OpenFile(filepath.Dir(inRoot), os.O_RDONLY|unix.O_DIRECTORY, 0)
-	if err != nil {
-		return err
+	path := filepath.Join(n.Path, name)
+	if dir := filepath.Dir(path); dir != n.parent.name {
+		file, err := n.root.OpenFile(n.at(dir, ""), os.O_RDONLY|unix.O_DIRECTORY, 0)
+		if err != nil {
+			return err
+		}
+		n.parent.close()
+		*n.parent = openDir{dir, file}
 	}
-	defer func() { _ = parent.Close() }() // it is only a directory
-	if err := use(int(parent.Fd()), filepath.Base(inRoot)); err != nil {
+	if err := use(int(n.parent.file.Fd()), filepath.Base(path)); err != nil {
 		return fmt.Errorf("at %q: %w", name, err)
 	}
 	return nil
@@ -150,13 +179,13 @@ func (n renamer) transfer(tree string, project uint32) error {
 
 // arrive makes the first name last for a staged file, so that a staged file which is gone has all its names.
 func (n renamer) arrive(a arrival) error {
-	staged, first := n.at(n.Staging, stagedName(a.File)), n.at(n.Path, a.Names[0])
-	isStaged := a.File.isRegular() || a.Present != ""
-	if isStaged && !n.exists(staged) {
+	staged, isStaged := stagedName(a.File), a.File.isRegular() || a.Present != ""
+	var info unix.Stat_t
+	if isStaged && errors.Is(unix.Fstatat(int(n.staging.Fd()), staged, &info, unix.AT_SYMLINK_NOFOLLOW), unix.ENOENT) {
 		return nil
 	}
 	for _, name := range a.Names {
-		if err := n.removeSocket(n.at(n.Path, name)); err != nil {
+		if err := n.inParent(name, removeSocket); err != nil {
 			return err
 		}
 	}
@@ -165,15 +194,15 @@ func (n renamer) arrive(a arrival) error {
 		if err != nil && !errors.Is(err, fs.ErrExist) {
 			return err
 		}
-		return n.addNames(first, a.Names[1:])
+		return n.addNames(n.at(n.Path, a.Names[0]), a.Names[1:])
 	}
-	if err := n.transfer(filepath.Join(n.Staging, stagedName(a.File)), n.project); err != nil {
+	if err := n.transfer(filepath.Join(n.Staging, staged), n.project); err != nil {
 		return err
 	}
-	if err := n.addNames(staged, a.Names[1:]); err != nil {
+	if err := n.addNames(n.at(n.Staging, staged), a.Names[1:]); err != nil {
 		return err
 	}
-	return n.root.Rename(staged, first)
+	return n.inParent(a.Names[0], func(dir int, base string) error { return unix.Renameat(int(n.staging.Fd()), staged, dir, base) })
 }
 
 func (n renamer) addNames(inode string, names []string) error {
@@ -187,10 +216,10 @@ func (n renamer) addNames(inode string, names []string) error {
 }
 
 // removeSocket is needed because no scan sees a socket, so that none has left.
-func (n renamer) removeSocket(name string) error {
-	info, err := n.root.Lstat(name)
-	if err != nil || info.Mode().Type() != fs.ModeSocket {
+func removeSocket(dir int, base string) error {
+	var info unix.Stat_t
+	if unix.Fstatat(dir, base, &info, unix.AT_SYMLINK_NOFOLLOW) != nil || info.Mode&unix.S_IFMT != unix.S_IFSOCK {
 		return nil
 	}
-	return n.root.Remove(name)
+	return unix.Unlinkat(dir, base, 0)
 }

@@ -225,6 +225,14 @@ func (s *Savepoint) advance(j *journal) error {
 		return err
 	}
 	j.Phase++
+	for j.Phase < done && !slices.ContainsFunc(j.Places, func(r rollback) bool { return r.Change.hasWork(j.Phase) }) {
+		j.Phase++
+	}
+	if j.Phase == done { // the changes may be many
+		for i := range j.Places {
+			j.Places[i].Change = change{}
+		}
+	}
 	return store(s.path(journalFile), j)
 }
 

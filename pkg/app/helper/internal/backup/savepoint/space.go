@@ -131,7 +131,7 @@ func (d *disk) byPlace(ctx context.Context, all []placedFile, work func(*stager,
 }
 
 func (s *stager) explain(err error) error {
-	return fmt.Errorf("cannot get the earlier data of %s ready: %w", s.place.Path, err)
+	return fmt.Errorf("%w (for %s)", err, s.place.Path) // a status may cut off the end
 }
 
 // replacements returns the files that fit, and that can then be renamed over files of the failed version.

@@ -41,3 +41,13 @@ func (i Inode) Create(dir int, base string) error { return createAt(dir, base, i
 func (i Inode) SetAttributes(dir int, base string, buffer []byte) error {
 	return receiver{buffer: buffer}.finish(dir, base, i.step())
 }
+
+// IsAt reports whether an entry of an open directory has all that SetAttributes sets. It needs a buffer of XattrMax.
+func (i Inode) IsAt(dir int, base string, buffer []byte) bool {
+	var info unix.Stat_t
+	if unix.Fstatat(dir, base, &info, unix.AT_SYMLINK_NOFOLLOW) != nil || info.Size != i.Size {
+		return false
+	}
+	xattrs, err := XattrsAt(dir, base, buffer)
+	return err == nil && i.HasAttributesOf(Inode{Mode: info.Mode, UID: info.Uid, GID: info.Gid, Modified: info.Mtim, Xattrs: xattrs})
+}
