@@ -59,6 +59,9 @@ func (n node) run(ctx context.Context, verb project.Verb, groups []string) (all 
 		case project.Repair:
 			v, err = n.repair(ctx, e)
 		}
+		if why := entrance.WhyStuck(e.Local); why != "" && errors.Is(err, context.DeadlineExceeded) { // another attempt has the lock
+			err = execute.WayBackError{Cause: errors.New(why)}
+		}
 		if err != nil {
 			v.Problem = err.Error()
 		}
@@ -174,8 +177,8 @@ func (n node) carryOut(ctx context.Context, e *engine.Engine, a project.Assignme
 	defer unlock()
 	executor := e.Executor(ctx)
 	executor.Savepoint = savepoint.Of(operation.Node{Root: n.root, Docker: n.docker}, e.Local, e.Warnf)
-	defer func() { noteStuck(e, err) }()
 	executor.Indexer = indexer{e.Engine, e.Local}
+	defer func() { noteStuck(e, purpose, err) }()
 	if purpose == spec.Revert {
 		return executor.Revert(ctx, request)
 	}
@@ -189,14 +192,19 @@ func (n node) carryOut(ctx context.Context, e *engine.Engine, a project.Assignme
 	return p.Notes, nil
 }
 
-// noteStuck tells the status why a plan has left the data of a failed upgrade halfway. A plan that has only run out of time
-// says less than what its way back has reported meanwhile.
-func noteStuck(e *engine.Engine, failure error) {
+// noteStuck tells the status why a plan has left the data of a failed upgrade halfway. A plan that was only interrupted, and a
+// trial that was refused, say less than what the way back has reported.
+func noteStuck(e *engine.Engine, purpose spec.Purpose, failure error) {
 	way, isOfWayBack := errors.AsType[execute.WayBackError](failure)
-	if !isOfWayBack || errors.Is(failure, context.DeadlineExceeded) || errors.Is(failure, errReassigned) || operation.HasGivenWay(failure) {
+	isInterrupted := errors.Is(failure, context.DeadlineExceeded) || errors.Is(failure, errReassigned) || operation.HasGivenWay(failure)
+	isRefused := purpose == spec.Trial && !isOfWayBack
+	if failure == nil || isInterrupted || isRefused || !entrance.IsHalted(e.Local) {
 		return
 	}
-	if err := entrance.SetStuck(e.Local, observe.Redact(e.Local, way.Cause.Error())); err != nil {
+	if isOfWayBack {
+		failure = way.Cause
+	}
+	if err := entrance.SetStuck(e.Local, observe.Redact(e.Local, failure.Error())); err != nil {
 		e.Warnf("%v", err)
 	}
 }

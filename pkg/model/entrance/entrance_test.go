@@ -47,3 +47,16 @@ func TestObstacles(t *testing.T) {
 	require.Contains(t, Obstacle(service("nginx:1", "container:vpn")), "another container")
 	require.Contains(t, Obstacle(service("docker.io/cloudflare/cloudflared:latest", "")), "tunnel")
 }
+
+func TestTheCauseOfAStuckWayBackEndsWithItsHalt(t *testing.T) {
+	l := project.Local{Root: t.TempDir(), Group: "shop"}
+	require.NoError(t, os.MkdirAll(l.Path(), 0o755))
+	for _, end := range []func() error{func() error { return SetHalted(l, false) }, func() error { return Write(l, Open) }} {
+		require.NoError(t, SetHalted(l, true))
+		require.Empty(t, WhyStuck(l))
+		require.NoError(t, SetStuck(l, "503"))
+		require.Equal(t, "503", WhyStuck(l))
+		require.NoError(t, end())
+		require.Empty(t, WhyStuck(l))
+	}
+}
