@@ -6,6 +6,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"io"
 	"net"
 	"net/http"
 	"net/url"
@@ -23,6 +24,7 @@ const (
 	// maxMessage, in bytes, is below Discord's limit of 2,000 characters. Twice that is below ntfy's 4 KiB.
 	maxMessage     = 1700
 	maxLine        = 400
+	maxResponse    = 1 << 10
 	requestTimeout = 10 * time.Second
 )
 
@@ -118,9 +120,29 @@ func send(ctx context.Context, request *http.Request) error {
 	if err != nil {
 		return fmt.Errorf("cannot reach %s: %w", request.URL.Host, err)
 	}
-	_ = response.Body.Close() // only the status counts
+	defer func() { _ = response.Body.Close() }()
 	if response.StatusCode/100 != 2 {
 		return fmt.Errorf("%s responds with %d %s", request.URL.Host, response.StatusCode, http.StatusText(response.StatusCode))
 	}
+	body, _ := io.ReadAll(io.LimitReader(response.Body, maxResponse)) // without it, the status counts
+	if refusal := refusalIn(body); refusal != "" {
+		return fmt.Errorf("%s %s", request.URL.Host, refusal)
+	}
 	return nil
+}
+
+// refusalIn returns what a receiver means by a body that refuses the request despite the status 200, or "".
+// The two texts are part of the pinging API of Healthchecks. Uptime Kuma and Slack have the field "ok".
+func refusalIn(body []byte) string {
+	switch strings.TrimSpace(string(body)) {
+	case "OK (not found)":
+		return "has no check with this URL"
+	case "OK (rate limited)":
+		return "has ignored the request, because it gets too many"
+	}
+	var result struct{ OK *bool }
+	if json.Unmarshal(body, &result) == nil && result.OK != nil && !*result.OK {
+		return "has refused the request"
+	}
+	return ""
 }
