@@ -25,6 +25,7 @@ import (
 	"github.com/corebox-os/corebox/pkg/base/cli"
 	"github.com/corebox-os/corebox/pkg/cluster/authority"
 	"github.com/corebox-os/corebox/pkg/cluster/registry"
+	"github.com/corebox-os/corebox/pkg/model/project"
 )
 
 func secretSetFlags() []ucli.Flag {
@@ -110,6 +111,9 @@ func (c secretVerbs) set(ctx *ucli.Context) error {
 		}
 		if isEchoed(value) {
 			_, _ = fmt.Fprintf(c.Err, "%s: the value ends with a newline, which is part of it; 'printf %%s' writes none\n", name) // only a note
+		}
+		for _, host := range project.LoginsWithoutPassword(value) {
+			_, _ = fmt.Fprintf(c.Err, "warning: secret %s: its login for %.100s %v\n", name, ctl.OneLine(host), project.ErrNoPassword) // a container may have the helper
 		}
 		if ctx.Bool("no-wait") {
 			return nil

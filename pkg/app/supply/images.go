@@ -125,6 +125,12 @@ func (f *Fetcher) getImage(ctx context.Context, boxd *client.Client, image proje
 			return err
 		}
 		login, err := project.FindLogin(config, image.Pinned)
+		if errors.Is(err, project.ErrNoPassword) { // a public image needs none
+			if failure := f.pullOrLoad(ctx, boxd, image, options); failure != nil {
+				return fmt.Errorf("secret %s: %v: %w", authSecret, err, failure)
+			}
+			return nil
+		}
 		if err != nil {
 			return fmt.Errorf("secret %s: %w", authSecret, err)
 		}

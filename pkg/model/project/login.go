@@ -4,6 +4,9 @@ import (
 	"encoding/base64"
 	"encoding/json"
 	"errors"
+	"fmt"
+	"maps"
+	"slices"
 	"strings"
 )
 
@@ -14,26 +17,69 @@ type Login struct {
 	IdentityToken string `json:"identitytoken,omitempty"`
 }
 
+// ErrNoPassword means that a Docker config.json names a registry, and lacks its password.
+var ErrNoPassword = errors.New("has no password, because 'docker login' has given that to a credential helper, which the nodes lack; " +
+	"log in as docs/applications.md shows, and set the secret again")
+
+// A dockerConfig is the part of Docker's config.json that is about logins.
+type dockerConfig struct {
+	Auths map[string]struct {
+		Login
+		Auth []byte // USER:PASSWORD, in base64
+	}
+	CredsStore  string
+	CredHelpers map[string]string // by registry
+}
+
 // FindLogin returns the zero value if a Docker config.json has nothing for an image's registry.
 // The image's name must be fully qualified.
 func FindLogin(config []byte, image string) (Login, error) {
-	var file struct {
-		Auths map[string]struct {
-			Login
-			Auth []byte // USER:PASSWORD, in base64
-		}
-	}
-	if json.Unmarshal(config, &file) != nil || len(file.Auths) == 0 { // the error may quote a password
+	var file dockerConfig
+	if json.Unmarshal(config, &file) != nil || len(file.Auths)+len(file.CredHelpers) == 0 { // the error may quote a password
 		return Login{}, errors.New(`it is no Docker config.json with "auths"`)
 	}
-	for address, entry := range file.Auths {
-		if registryHost(address) != registryHost(image) {
-			continue
+	return file.login(registryHost(image))
+}
+
+// LoginsWithoutPassword returns the registries for which FindLogin would return ErrNoPassword, if
+// a text is a Docker config.json that names a credential helper.
+func LoginsWithoutPassword(config []byte) (hosts []string) {
+	var file dockerConfig
+	if json.Unmarshal(config, &file) != nil || file.CredsStore == "" && len(file.CredHelpers) == 0 {
+		return nil
+	}
+	for _, host := range file.hosts() {
+		if _, err := file.login(host); err != nil {
+			hosts = append(hosts, host)
 		}
+	}
+	return hosts
+}
+
+func (c dockerConfig) hosts() (hosts []string) {
+	for address := range c.Auths {
+		hosts = append(hosts, registryHost(address))
+	}
+	for address := range c.CredHelpers {
+		hosts = append(hosts, registryHost(address))
+	}
+	slices.Sort(hosts)
+	return slices.Compact(hosts)
+}
+
+// login looks at every entry of a host, which a file may have under several spellings.
+func (c dockerConfig) login(host string) (Login, error) {
+	for _, address := range slices.Sorted(maps.Keys(c.Auths)) {
+		entry := c.Auths[address]
 		if len(entry.Auth) > 0 {
 			entry.Username, entry.Password, _ = strings.Cut(string(entry.Auth), ":")
 		}
-		return entry.Login, nil
+		if registryHost(address) == host && entry.Login != (Login{}) {
+			return entry.Login, nil
+		}
+	}
+	if slices.Contains(c.hosts(), host) {
+		return Login{}, fmt.Errorf("its login for %s %w", host, ErrNoPassword)
 	}
 	return Login{}, nil
 }
