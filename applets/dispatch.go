@@ -37,7 +37,7 @@ func Main(argv []string) int {
 	}
 	if !ok {
 		hint := "'corebox --list' lists the applets"
-		if near := table.Nearest(name); near != "" {
+		if near := table.NearestCommand(name); near != "" {
 			hint = fmt.Sprintf("did you mean %s?", near)
 		}
 		fmt.Fprintf(os.Stderr, "corebox: cannot find an applet called %s: %s\n", name, hint)

@@ -12,7 +12,7 @@ import (
 
 // composeVerb returns the counterpart of a verb that only `docker compose` has, or "".
 func composeVerb(name string) string {
-	return map[string]string{"up": "deploy", "down": "rm", "ps": "status", "stats": "status", "pull": "deploy --pull"}[name]
+	return map[string]string{"up": "deploy", "down": "rm", "ps": "status", "stats": "status", "top": "status", "pull": "deploy --pull"}[name]
 }
 
 // verbFirst puts the project's options behind the verb. Before it, -f always names a file.

@@ -136,7 +136,7 @@ func config(c *cli.Call, params []string) shell.Config {
 			for i := range known {
 				table[i].Name = known[i]
 			}
-			return table.Nearest(name)
+			return table.NearestCommand(name)
 		},
 	}
 }

@@ -1,5 +1,10 @@
 package cli
 
+import (
+	"slices"
+	"strings"
+)
+
 // Nearest returns the applet whose name is the fewest edits away from name, or "" when
 // none is close enough to be what was meant.
 func (t Table) Nearest(name string) string {
@@ -10,6 +15,31 @@ func (t Table) Nearest(name string) string {
 		}
 	}
 	return best
+}
+
+// harmful has the verbs and programs that stop, delete or overwrite something.
+const harmful = `apply cancel compaction dd del delete demote deploy deregister destroy disable disarm down drain forget groupdel halt
+install kill killall leave lock mkfs.ext4 mkswap move mv pause pkill poweroff prune reboot recover remove replace reset restart
+restore retire revert revoke revoke-permission revoke-role rm rmdir rmmod rollback scale shutdown stop swapoff truncate umount
+unload userdel withdraw`
+
+// NearestCommand is Nearest for a hint that somebody may follow unread. It returns a command that
+// stops or deletes only for a slip in typing that very name, and never for another word: who
+// types "top" or "report" wants to look.
+func (t Table) NearestCommand(name string) string {
+	isUnsafe := func(a Applet) bool { return slices.Contains(strings.Fields(harmful), a.Name) && !isSlip(name, a.Name) }
+	return slices.DeleteFunc(slices.Clone(t), isUnsafe).Nearest(name)
+}
+
+// isSlip reports whether typed is name with a letter left out, repeated or swapped, after the first two.
+func isSlip(typed, name string) bool {
+	if len(name) < 3 || !strings.HasPrefix(typed, name[:2]) || distance(typed, name) != 1 {
+		return false
+	}
+	if len(typed) != len(name) {
+		return strings.Trim(typed, name) == ""
+	}
+	return slices.Equal(slices.Sorted(slices.Values([]byte(typed))), slices.Sorted(slices.Values([]byte(name))))
 }
 
 // distance counts the insertions, deletions, replacements and swaps of neighbours that
