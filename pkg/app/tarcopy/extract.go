@@ -9,6 +9,8 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
+	"strings"
+	"syscall"
 	"time"
 )
 
@@ -137,7 +139,7 @@ func (x *Extraction) create(name string, h *tar.Header, content io.Reader) error
 	if err := cmp.Or(err, file.Chmod(h.FileInfo().Mode().Perm()), file.Close()); err != nil {
 		return err
 	}
-	return x.staging.Chtimes(name, time.Time{}, h.ModTime)
+	return x.setTime(filepath.Join(x.staging.Name(), name), h) // staging has just made the file there
 }
 
 // move merges a staged file or directory into the target. A directory that exists keeps its mode and its owner.
@@ -183,5 +185,33 @@ func (x *Extraction) finishDir(dir string, h *tar.Header) error {
 	if err := os.Chmod(dir, h.FileInfo().Mode().Perm()); err != nil {
 		return err
 	}
-	return os.Chtimes(dir, time.Time{}, h.ModTime)
+	if h.ModTime.IsZero() { // the archive has no member for the directory
+		return nil
+	}
+	return x.setTime(dir, h)
+}
+
+// setTime gives a file its member's time, and warns if this host cannot store that.
+func (x *Extraction) setTime(file string, h *tar.Header) error {
+	if err := setModTime(file, h.ModTime); err != nil {
+		return err
+	}
+	info, err := os.Stat(file)
+	if err != nil {
+		return err
+	}
+	const coarsest = 2 * time.Second // of FAT
+	if info.ModTime().Sub(h.ModTime).Abs() > coarsest {
+		x.warnf("this host cannot store the time %s of %s", h.ModTime.UTC().Format(time.DateTime), filepath.Join(x.root, strings.TrimPrefix(h.Name, staged)))
+	}
+	return nil
+}
+
+// setModTime also takes the times that os.Chtimes cannot count in nanoseconds: before 1678, and after 2262.
+func setModTime(file string, t time.Time) error {
+	if time.Unix(0, t.UnixNano()).Equal(t) {
+		return os.Chtimes(file, time.Time{}, t)
+	}
+	accessed := syscall.NsecToTimespec(time.Now().UnixNano())
+	return syscall.UtimesNano(file, []syscall.Timespec{accessed, {Sec: t.Unix(), Nsec: int64(t.Nanosecond())}})
 }
