@@ -9,7 +9,10 @@ import (
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/require"
 	"golang.org/x/crypto/ssh"
+
+	"github.com/corebox-os/corebox/pkg/base/account"
 )
 
 func (n *node) client(name string, args ...string) (string, error) {
@@ -28,6 +31,24 @@ func TestCopy(t *testing.T) {
 		}
 	}
 	n.run("diff", "-r", n.dir+"/here", n.dir+"/back")
+}
+
+func TestCopyToTheHomeOfANamedUser(t *testing.T) {
+	users, err := account.Read(os.DirFS("/"))
+	require.NoError(t, err)
+	other, err := users.Find("daemon") // the test's own users exist only for the daemon's logins
+	require.NoError(t, err)
+	n := startNode(t)
+	n.write("note", "text\n")
+	home := "tester@127.0.0.1:~daemon/" + strings.Repeat("../", strings.Count(other.Home, "/")) + n.home
+	for _, args := range [][]string{{n.dir + "/note", home + "/new"}, {home + "/ne*", n.dir + "/back"}} {
+		output, err := n.client("scp", args...)
+		require.NoError(t, err, output)
+	}
+	n.run("cmp", n.dir+"/note", n.dir+"/back")
+	output, err := n.client("scp", n.dir+"/note", "tester@127.0.0.1:~nosuch/note")
+	require.Error(t, err)
+	require.Contains(t, output, `the user "nosuch"`)
 }
 
 func TestSFTP(t *testing.T) {

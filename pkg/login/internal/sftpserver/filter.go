@@ -66,8 +66,8 @@ func (f *filter) Read(p []byte) (int, error) {
 		if err != nil {
 			return 0, err
 		}
-		if asksForLimits(packet) && f.Permits("limits") {
-			err = f.answer(func() []byte { return limitsReply(packet) })
+		if reply := f.ownExtension(packet); reply != nil {
+			err = f.answer(func() []byte { return reply })
 		} else if own := f.intercept(packet); own != nil {
 			err = f.answer(func() []byte { return statusReply(packet, own()) })
 		} else {
@@ -203,8 +203,8 @@ func statusReply(packet []byte, err error) []byte {
 // Write passes the library's responses on, which come in pieces, and counts them.
 func (f *filter) Write(p []byte) (int, error) {
 	out := p
-	if !f.hasGreeted && f.Permits("limits") && p[lengthSize] == typeVersion { // which comes in one piece
-		out = withLimits(p)
+	if !f.hasGreeted && p[lengthSize] == typeVersion { // which comes in one piece
+		out = f.withOwnExtensions(p)
 	}
 	f.hasGreeted = true
 	n, err := f.Out.Write(out)
