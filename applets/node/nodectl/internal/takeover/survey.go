@@ -126,17 +126,24 @@ func (s Server) hasOldSystemd() bool {
 	return len(libraries) > 0 && filepath.Base(slices.Max(libraries)) < "libsystemd-shared-246"
 }
 
-// drivers returns the modules between a device of a class and its PCI slot.
+// drivers returns the modules between a device of a class and the host's own PCI bus. A PCI device may
+// lie behind another, as an NVMe disk does behind Intel's VMD. The kernel itself drives the bridges.
 func (s Server) drivers(device string) (all []driver) {
-	dir, _ := filepath.EvalSymlinks(s.path(device + "/device")) // the caller has seen it
-	for ; strings.HasPrefix(dir, s.path("/sys/devices")); dir = filepath.Dir(dir) {
-		alias, _ := os.ReadFile(dir + "/modalias") // not every level has one
-		if module, err := os.Readlink(dir + "/driver/module"); err == nil {
-			all = append(all, driver{filepath.Base(module), strings.TrimSpace(string(alias))})
+	const bridgeClass = "bc06"
+	dir := s.path(device + "/device")
+	if controllers, _ := filepath.Glob(dir + "/nvme*/transport"); len(controllers) > 0 { // a subsystem, for multipath
+		dir = filepath.Dir(controllers[0])
+	}
+	dir, _ = filepath.EvalSymlinks(dir) // the caller has seen it
+	for onPCI := false; strings.HasPrefix(dir, s.path("/sys/devices")); dir = filepath.Dir(dir) {
+		text, _ := os.ReadFile(dir + "/modalias") // not every level has one
+		alias := strings.TrimSpace(string(text))
+		isPCIEndpoint := strings.HasPrefix(alias, "pci:") && !strings.Contains(alias, bridgeClass)
+		module, err := os.Readlink(dir + "/driver/module")
+		if err == nil && (!onPCI || isPCIEndpoint) {
+			all = append(all, driver{filepath.Base(module), alias})
 		}
-		if strings.HasPrefix(string(alias), "pci:") {
-			break
-		}
+		onPCI = onPCI || strings.HasPrefix(alias, "pci:")
 	}
 	return all
 }

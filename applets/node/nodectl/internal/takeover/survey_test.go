@@ -158,3 +158,35 @@ func TestAClonedFileSystemIsNotMountedByItsUUID(t *testing.T) {
 	m.expect(true, "on /srv: .*same UUID")
 	m.check()
 }
+
+func TestADiskBehindVMDNeedsItsDriver(t *testing.T) {
+	const (
+		vmd        = "/sys/devices/pci0000:00/0000:00:0e.0"
+		port       = vmd + "/pci10000:e0/10000:e0:06.0"
+		card       = port + "/10000:e1:00.0"
+		controller = card + "/nvme/nvme0"
+		subsystem  = "/sys/devices/virtual/nvme-subsystem/nvme-subsys0"
+	)
+	m := newMadeServer(t)
+	link := func(name, target string) {
+		require.NoError(t, os.MkdirAll(filepath.Dir(m.path(name)), 0o755))
+		require.NoError(t, os.Symlink(m.path(target), m.path(name)))
+	}
+	for dir, d := range map[string]driver{
+		vmd:  {"vmd", "pci:v00008086d0000467Fsv00000000sd00000000bc01sc04i00"},
+		port: {"shpchp", "pci:v00008086d0000464Dsv00000000sd00000000bc06sc04i00"},
+		card: {"nvme", "pci:v0000144Dd0000A80Asv0000144Dsd0000A801bc01sc08i02"},
+	} {
+		m.add(dir+"/modalias", d.Alias)
+		link(dir+"/driver/module", "/sys/module/"+d.Module)
+	}
+	m.add(controller+"/transport", "pcie")
+	link(subsystem+"/nvme0", controller)
+	link("/sys/class/block/plain/device", controller)
+	link("/sys/class/block/multipath/device", subsystem)
+	for _, disk := range []string{"plain", "multipath"} {
+		used := m.drivers("/sys/class/block/" + disk)
+		require.Equal(t, "vmd", driverSet{"nvme": nil}.missing(used), disk)
+		require.Empty(t, driverSet{"nvme": nil, "vmd": nil}.missing(used), disk)
+	}
+}
