@@ -20,12 +20,7 @@ type option struct {
 // A converter checks a value and returns it as networkd spells it.
 type converter func(reader, *node) string
 
-func boolean(r reader, n *node) string {
-	if n.Value() == "0" || n.Value() == "1" {
-		return yesNo(n.Value() == "1")
-	}
-	return yesNo(r.Bool(n))
-}
+func boolean(r reader, n *node) string { return yesNo(r.Bool(n)) }
 
 func yesNo(on bool) string {
 	if on {
@@ -102,6 +97,17 @@ func dnsName(r reader, n *node) string {
 	return n.Text
 }
 
+// arpValidation also takes the boolean of cloud-init's schema.
+func arpValidation(r reader, n *node) string {
+	switch n.Value() {
+	case "true":
+		return "active"
+	case "false":
+		return "none"
+	}
+	return numbered("none", "active", "backup", "all")(r, n)
+}
+
 // bondOptions has the names of the kernel's bonding driver, then netplan's.
 func bondOptions() []option {
 	return []option{
@@ -109,6 +115,7 @@ func bondOptions() []option {
 		{"miimon mii-monitor-interval", "MIIMonitorSec", duration("ms")},
 		{"updelay up-delay", "UpDelaySec", duration("ms")},
 		{"downdelay down-delay", "DownDelaySec", duration("ms")},
+		{"peer-notif-delay", "PeerNotifyDelaySec", duration("ms")},
 		{"lacp-rate", "LACPTransmitRate", numbered("slow", "fast")},
 		{"xmit-hash-policy transmit-hash-policy", "TransmitHashPolicy", numbered("layer2", "layer3+4", "layer2+3", "encap2+3", "encap3+4")},
 		{"min-links", "MinLinks", unsigned},
@@ -119,7 +126,7 @@ func bondOptions() []option {
 		{"all-slaves-active all-members-active", "AllSlavesActive", boolean},
 		{"arp-interval", "ARPIntervalSec", duration("ms")},
 		{"arp-ip-target arp-ip-targets", "ARPIPTargets", manyIPs},
-		{"arp-validate", "ARPValidate", numbered("none", "active", "backup", "all")},
+		{"arp-validate", "ARPValidate", arpValidation},
 		{"arp-all-targets", "ARPAllTargets", numbered("any", "all")},
 		{"fail-over-mac fail-over-mac-policy", "FailOverMACPolicy", numbered("none", "active", "follow")},
 		{"num-grat-arp num-unsol-na gratuitous-arp gratuitious-arp", "GratuitousARP", between(0, 255)},

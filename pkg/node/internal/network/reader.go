@@ -40,6 +40,14 @@ func (r reader) keys(n *node, known ...string) bool {
 	return true
 }
 
+// Bool also takes 0 and 1, as cloud-init does.
+func (r reader) Bool(n *node) bool {
+	if n.Value() == "0" || n.Value() == "1" {
+		return n.Value() == "1"
+	}
+	return r.Report.Bool(n)
+}
+
 // need returns the value of a key, which is an error if it is absent.
 func (r reader) need(n *node, key string) *node {
 	if n.Get(key) == nil {
@@ -82,6 +90,22 @@ func (r reader) refer(n *node) *link {
 	if l == nil {
 		r.Errorf(n.At, "there is no interface %.40q in this description", n.Text)
 	}
+	return l
+}
+
+// referOrImply is refer for cloud-init, where a name that nothing defines is that of a card.
+func (r reader) referOrImply(n *node) *link {
+	if !r.Expect(n, document.String) {
+		return nil
+	}
+	if l := r.config.find(n.Text); l != nil {
+		return l
+	}
+	if i := slices.IndexFunc(r.config.links, func(l *link) bool { return l.name == n.Text }); i >= 0 {
+		return r.config.links[i]
+	}
+	l := r.add(n.At, ethernet, n.Text)
+	l.match.name = r.name(n)
 	return l
 }
 
@@ -172,6 +196,36 @@ func (r reader) destination(n, mask *node) netip.Prefix {
 		mask = n.NewScalar(strconv.Itoa(ip.BitLen()))
 	}
 	return r.prefix(n, mask).Masked()
+}
+
+// routeTo is destination that also takes the word "default", whose family is that of the gateway.
+func (r reader) routeTo(n, mask *node, via netip.Addr) netip.Prefix {
+	switch {
+	case n.Value() != "default":
+		return r.destination(n, mask)
+	case via.IsValid():
+		return everywhere(via)
+	}
+	r.Errorf(n.At, "a default route without a gateway has no address family; write 0.0.0.0/0 or ::/0")
+	return netip.Prefix{}
+}
+
+// assumedLength is the prefix length that cloud-init gives an address that has none.
+func assumedLength(ip netip.Addr) int {
+	if ip.Is4() {
+		return 24
+	}
+	return 64
+}
+
+// maskOrAssumed returns mask, or else the assumed length if n is an address without one.
+func (r reader) maskOrAssumed(n, mask *node) *node {
+	ip, err := netip.ParseAddr(n.Value())
+	if mask != nil || err != nil {
+		return mask
+	}
+	r.Warnf(n.At, "%s has no prefix length, so it gets /%d, as from cloud-init", ip, assumedLength(ip))
+	return n.NewScalar(strconv.Itoa(assumedLength(ip)))
 }
 
 func (r reader) addAddress(l *link, n, mask *node, settings ...setting) {
@@ -267,12 +321,26 @@ func (r reader) finish() *Config {
 		}
 		named[l.name] = true
 		if l.master != nil && l.addressed() {
-			r.Errorf(l.at, "%s is a member of %s, so it cannot have addresses; give them to %[2]s", l.id, l.master.id)
+			r.checkAddressedMember(l)
 		}
 		r.fitParent(l)
 	}
 	r.checkLoops()
 	return r.config
+}
+
+// checkAddressedMember lets a member's addresses pass, as cloud-init does, unless the node would have no others.
+func (r reader) checkAddressedMember(l *link) {
+	isReachable := slices.ContainsFunc(r.config.links, func(other *link) bool { return other.master == nil && other.addressed() })
+	switch {
+	case !isReachable:
+		r.Errorf(l.at, "%s is a member of %s, so it cannot have addresses; give them to %[2]s", l.id, l.master.id)
+	case l.master.kind == bridge:
+		r.Warnf(l.at, "%s is a member of %s, which takes its traffic; give the addresses to %[2]s", l.id, l.master.id)
+	default: // networkd would skip them
+		r.Warnf(l.at, "the addresses of %s have no effect: it is a member of %s", l.id, l.master.id)
+		l.dhcp4, l.dhcp6, l.addresses, l.routes = false, false, nil, nil
+	}
 }
 
 // fitParent makes a VLAN's parent carry its MTU, which the kernel would refuse otherwise.

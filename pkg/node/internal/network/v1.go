@@ -2,6 +2,7 @@ package network
 
 import (
 	"cmp"
+	"net/netip"
 	"slices"
 	"strings"
 
@@ -62,8 +63,10 @@ func (r reader) version1(root *node) {
 }
 
 func (r reader) v1Link(n *node, k kind) *link {
-	known := []string{"type", "id", "name", "mac_address", "mtu", "accept-ra", "keep_configuration", "subnets"}
+	known := []string{"type", "id", "name", "mac_address", "mtu", "accept-ra", "keep_configuration", "optional", "subnets"}
 	switch k {
+	case ethernet:
+		known = append(known, "wakeonlan", "params")
 	case bond, bridge:
 		known = append(known, string(k)+"_interfaces", "params")
 	case vlan:
@@ -82,6 +85,7 @@ func (r reader) v1Link(n *node, k kind) *link {
 		r.v1Subnet(l, subnet)
 	}
 	r.v1Control(l, subnets)
+	l.optional = l.optional || r.Bool(n.Get("optional"))
 	return l
 }
 
@@ -118,16 +122,41 @@ func (r reader) v1Card(n *node) {
 	if l.match.mac == nil {
 		l.match.name, l.name = l.name, ""
 	}
+	if r.Bool(n.Get("wakeonlan")) {
+		l.set(udevSection, "WakeOnLan", "magic")
+	}
+	params := n.Get("params")
+	r.keys(params, "driver", "device_id")
+	if driver := params.Get("driver"); driver != nil {
+		l.match.driver = []string{r.glob(driver)}
+	}
+	r.withoutEffect(params, "device_id")
+}
+
+// withoutEffect takes keys out of a map that cloud-init knows, and for which networkd has no setting.
+func (r reader) withoutEffect(n *node, keys ...string) {
+	for _, key := range keys {
+		if value := n.Take(key); value != nil {
+			r.Warnf(value.At, "has no effect")
+		}
+	}
+}
+
+// dropBlanks takes the keys out of a map whose value is an empty string, which cloud-init reads as absent.
+func dropBlanks(n *node) {
+	if n.Kind == document.Map {
+		n.Children = slices.DeleteFunc(n.Children, func(child *node) bool { return child.Kind == document.String && child.Text == "" })
+	}
 }
 
 func (r reader) v1Stack(l *link, n *node) {
 	if l.kind == vlan {
-		l.parent = r.refer(r.need(n, "vlan_link"))
+		l.parent = r.referOrImply(r.need(n, "vlan_link"))
 		l.vlanID = r.number(r.need(n, "vlan_id"), 0, 4094)
 		return
 	}
 	for _, member := range r.words(n.Get(string(l.kind) + "_interfaces")) {
-		r.enslave(member.At, r.refer(member), l)
+		r.enslave(member.At, r.referOrImply(member), l)
 	}
 	given := n.Get("params")
 	if !r.Expect(given, document.Map) {
@@ -137,12 +166,20 @@ func (r reader) v1Stack(l *link, n *node) {
 	for _, child := range given.Children {
 		params.Set(strings.TrimPrefix(strings.ReplaceAll(child.Name, "_", "-"), string(l.kind)+"-"), child)
 	}
+	for _, member := range r.words(cmp.Or(params.Take("slaves"), params.Take("ports"))) {
+		if member.Value() != "none" {
+			r.enslave(member.At, r.referOrImply(member), l)
+		}
+	}
 	if l.kind == bond {
+		r.withoutEffect(params, "active-slave", "ad-actor-key", "ad-aggregator", "ad-num-ports", "ad-partner-key", "ad-partner-mac",
+			"mii-status", "queue-id", "use-carrier")
 		r.bondParameters(l, params)
 		return
 	}
 	params.Take("maxwait") // how long ifupdown would wait
 	params.Take("waitport")
+	r.withoutEffect(params, "gcint")
 	mac := r.mac(params.Take("hw"))
 	if mac != nil {
 		l.mac = mac
@@ -165,9 +202,11 @@ func (r reader) v1PortValues(list *node) *node {
 }
 
 func (r reader) v1Subnet(l *link, n *node) {
-	if !r.keys(n, "type", "control", "address", "netmask", "prefix", "broadcast", "gateway", "metric", "mtu", "routes", "dns_nameservers", "dns_search", "ipv4", "ipv6") {
+	dropBlanks(n)
+	if !r.keys(n, "type", "control", "address", "ip_address", "netmask", "prefix", "broadcast", "gateway", "metric", "mtu", "routes", "dns_nameservers", "dns_search", "ipv4", "ipv6") {
 		return
 	}
+	n.Set("address", cmp.Or(n.Take("address"), n.Take("ip_address")))
 	k := n.Get("type")
 	if k == nil && n.Get("address") == nil {
 		r.need(n, "type")
@@ -193,7 +232,7 @@ func (r reader) v1Subnet(l *link, n *node) {
 	if broadcast := n.Get("broadcast"); broadcast != nil {
 		settings = append(settings, setting{"Address", "Broadcast", oneIP(r, broadcast)})
 	}
-	r.addAddress(l, n.Get("address"), cmp.Or(n.Get("netmask"), n.Get("prefix")), settings...)
+	r.addAddress(l, n.Get("address"), r.maskOrAssumed(n.Get("address"), v1Mask(n)), settings...)
 	l.addGateway(r.ip(n.Get("gateway")), r.metric(n.Get("metric"))...)
 	for _, entry := range r.Items(n.Get("routes")) {
 		if r.Expect(entry, document.Map) {
@@ -203,31 +242,49 @@ func (r reader) v1Subnet(l *link, n *node) {
 	r.addDNS(&l.dns, n.Get("dns_nameservers"), n.Get("dns_search"))
 }
 
+func v1Mask(n *node) *node { return cmp.Or(n.Get("prefix"), n.Get("netmask")) }
+
 func (r reader) v1Route(n, defaultMetric *node) route {
-	r.keys(n, "type", "id", "destination", "network", "netmask", "prefix", "gateway", "metric", "onlink")
-	to := n.Get("network")
+	dropBlanks(n)
+	entry := route{via: r.ip(n.Get("gateway")), onLink: r.Bool(n.Get("onlink"))}
+	entry.settings = r.settings(n, "Route", routeOptions(), "type", "id", "destination", "network", "netmask", "prefix", "gateway", "onlink")
+	if !entry.hasMetric() {
+		entry.settings = append(entry.settings, r.metric(defaultMetric)...)
+	}
+	to, mask := cmp.Or(n.Get("destination"), n.Get("network")), v1Mask(n)
 	if to == nil {
-		to = r.need(n, "destination")
+		r.need(n, "destination")
 	}
-	return route{
-		to: r.destination(to, cmp.Or(n.Get("netmask"), n.Get("prefix"))), via: r.ip(n.Get("gateway")),
-		onLink: r.Bool(n.Get("onlink")), settings: r.metric(cmp.Or(n.Get("metric"), defaultMetric)),
+	if ip, err := netip.ParseAddr(to.Value()); err == nil && isNetworkAddress(ip) {
+		mask = r.maskOrAssumed(to, mask)
 	}
+	entry.to = r.routeTo(to, mask, entry.via)
+	return entry
 }
 
-// v1GlobalRoute gives a route to the link whose subnet has the gateway, or else to the only
-// link with addresses.
+// isNetworkAddress reports whether an address without a prefix length stands for a subnet, and not for one host or for all.
+func isNetworkAddress(ip netip.Addr) bool {
+	return !ip.IsUnspecified() && netip.PrefixFrom(ip, assumedLength(ip)).Masked().Addr() == ip
+}
+
+// v1GlobalRoute gives a route to the link whose subnet has the gateway. Otherwise that subnet comes from DHCP,
+// or the gateway lies outside of all.
 func (r reader) v1GlobalRoute(n *node) {
 	entry := r.v1Route(n, nil)
-	links := slices.DeleteFunc(slices.Clone(r.config.links), func(l *link) bool { return !l.addressed() })
-	switch i := slices.IndexFunc(links, func(l *link) bool { return l.reaches(entry.via) }); {
-	case i >= 0:
+	links := slices.DeleteFunc(slices.Clone(r.config.links), func(l *link) bool { return !l.addressed() || l.master != nil })
+	if i := slices.IndexFunc(links, func(l *link) bool { return l.reaches(entry.via) }); i >= 0 {
 		r.addRoute(links[i], n.At, entry)
-	case len(links) == 1:
-		r.addRoute(links[0], n.At, entry)
-	default:
-		r.Errorf(n.At, "cannot tell which interface this route uses; move it to the routes of a subnet")
+		return
 	}
+	if len(links) == 0 {
+		r.Errorf(n.At, "cannot tell which interface this route uses; move it to the routes of a subnet")
+		return
+	}
+	chosen := links[max(0, slices.IndexFunc(links, func(l *link) bool { return l.dhcp4 || l.dhcp6 }))]
+	if len(links) > 1 {
+		r.Warnf(n.At, "this route uses %s; to choose the interface, move it to the routes of a subnet", chosen.id)
+	}
+	r.addRoute(chosen, n.At, entry)
 }
 
 func (r reader) v1Nameserver(n *node) {

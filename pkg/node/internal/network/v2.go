@@ -30,7 +30,7 @@ func (r reader) version2(root *node) {
 func v2Keys(k kind) []string {
 	common := []string{"addresses", "dhcp4", "dhcp6", "gateway4", "gateway6", "nameservers", "routes", "routing-policy", "mtu", "macaddress",
 		"accept-ra", "dhcp-identifier", "dhcp4-overrides", "dhcp6-overrides", "link-local", "ipv6-privacy", "ipv6-mtu",
-		"optional", "critical", "ignore-carrier", "activation-mode", "renderer"}
+		"optional", "critical", "ignore-carrier", "activation-mode", "renderer", "emit-lldp", "ra-overrides", "ipv6-address-generation", "optional-addresses"}
 	switch k {
 	case ethernet:
 		for _, o := range offloadOptions() {
@@ -60,6 +60,7 @@ func (r reader) v2Link(n *node, k kind) *link {
 		{"critical", "KeepConfiguration", boolean},
 		{"ignore-carrier", "ConfigureWithoutCarrier", boolean},
 		{"ipv6-privacy", "IPv6PrivacyExtensions", boolean},
+		{"emit-lldp", "EmitLLDP", boolean},
 		{"ipv6-mtu", "IPv6MTUBytes", between(1280, 65535)},
 	} {
 		if value := n.Get(o.names); value != nil {
@@ -123,6 +124,12 @@ func (r reader) v2Automatic(l *link, n *node) {
 			l.set("IPv6AcceptRA", o.key, o.value(r, value))
 		}
 	}
+	ra := []option{{"use-dns", "UseDNS", boolean}, {"use-domains", "UseDomains", useDomains}, {"table", "RouteTable", unsigned}}
+	l.settings = append(l.settings, r.settings(n.Get("ra-overrides"), "IPv6AcceptRA", ra)...)
+	if mode := n.Get("ipv6-address-generation"); mode != nil && oneOf("eui64", "stable-privacy")(r, mode) == "stable-privacy" {
+		l.set("IPv6AcceptRA", "Token", "prefixstable") // the other is networkd's default
+	}
+	r.withoutEffect(n, "optional-addresses")
 	if given := n.Get("link-local"); given != nil {
 		var families []string
 		for _, family := range r.Items(given) {
@@ -143,7 +150,7 @@ func useDomains(r reader, n *node) string {
 func (r reader) v2Addresses(l *link, n *node) {
 	for _, entry := range r.Items(n.Get("addresses")) {
 		if entry.Kind != document.Map {
-			r.addAddress(l, entry, nil)
+			r.addAddress(l, entry, r.maskOrAssumed(entry, nil))
 			continue
 		}
 		for _, options := range entry.Children {
@@ -173,14 +180,7 @@ func (r reader) v2Routes(l *link, n *node) {
 		}
 		entry := route{via: r.ip(given.Get("via")), onLink: r.Bool(given.Get("on-link"))}
 		entry.settings = r.settings(given, "Route", routeOptions(), "to", "via", "on-link")
-		switch to := r.need(given, "to"); {
-		case to.Value() != "default":
-			entry.to = r.destination(to, nil)
-		case entry.via.IsValid():
-			entry.to = everywhere(entry.via)
-		default:
-			r.Errorf(to.At, "a default route without via has no address family; write 0.0.0.0/0 or ::/0")
-		}
+		entry.to = r.routeTo(r.need(given, "to"), nil, entry.via)
 		r.addRoute(l, given.At, entry)
 	}
 	for _, rule := range r.Items(n.Get("routing-policy")) {
@@ -193,11 +193,11 @@ func (r reader) v2Routes(l *link, n *node) {
 
 func (r reader) v2Stack(l *link, n *node) {
 	for _, member := range r.Items(n.Get("interfaces")) {
-		r.enslave(member.At, r.refer(member), l)
+		r.enslave(member.At, r.referOrImply(member), l)
 	}
 	switch parameters := n.Get("parameters"); l.kind {
 	case vlan:
-		l.parent = r.refer(r.need(n, "link"))
+		l.parent = r.referOrImply(r.need(n, "link"))
 		l.vlanID = r.number(r.need(n, "id"), 0, 4094)
 	case bond:
 		r.bondParameters(l, parameters)
