@@ -46,7 +46,7 @@ func Local(log io.Writer) (*Node, error) {
 	reported := time.Now()
 	n.Host = source.Host{
 		Root: os.DirFS("/"), MetadataURL: "http://169.254.169.254", WireServerURL: "http://168.63.129.16",
-		Drives: n.localDrives, GuestInfo: n.guestInfo(), AzureDisc: n.azureDisc,
+		Drives: n.localDrives, GuestInfo: n.guestInfo(), AzureDisc: n.azureDisc, IPv6MetadataURLs: linkLocalMetadataURLs,
 		Client: fetch.Client{Timeout: 5 * time.Minute, Retrying: func(err error) {
 			err = errors.Join(err, refreshDNS())
 			if time.Since(reported) > 15*time.Second {
@@ -56,6 +56,23 @@ func Local(log io.Writer) (*Node, error) {
 		}},
 	}
 	return n, nil
+}
+
+// linkLocalMetadataURLs leaves out the cards that have an IPv4 address. Their networks need not have the
+// service on IPv6, and a neighbor could then respond in its stead.
+func linkLocalMetadataURLs() (urls []string) {
+	links, _ := netlink.LinkList() // the caller tries again
+	outward := outwardLinks(links)
+	for _, link := range links {
+		a := link.Attrs()
+		if !outward[a.Index] || a.Flags&net.FlagUp == 0 {
+			continue
+		}
+		if ipv4, err := netlink.AddrList(link, netlink.FAMILY_V4); err == nil && len(ipv4) == 0 {
+			urls = append(urls, "http://[fe80::a9fe:a9fe%25"+a.Name+"]")
+		}
+	}
+	return urls
 }
 
 // refreshDNS stands in for corebox-resolv.service, which starts after provisioning.

@@ -19,10 +19,17 @@ const (
 	// azureAssetTag tells Azure from other Hyper-V hosts.
 	azureAssetTag = "7783-7084-3265-9085-8269-3286-77"
 	azureInstance = "instance?api-version=2021-02-01"
+	// azureLoadBalancer is the only document that has a public address of the Standard SKU.
+	azureLoadBalancer = "loadbalancer?api-version=2020-10-01"
 )
 
 // azureTemporary are the statuses of Azure's services while they start or are being updated.
-func azureTemporary() []int { return []int{http.StatusNotFound, http.StatusGone} }
+func azureTemporary(path string) []int {
+	if path == azureLoadBalancer { // a VM without a public address has no such document
+		return []int{http.StatusGone}
+	}
+	return []int{http.StatusNotFound, http.StatusGone}
+}
 
 func (h Host) readAzure(s *session, d *Data) {
 	compute := s.tree(azureInstance).Get("compute")
@@ -78,8 +85,21 @@ func azureAttributes(s *session) attributes {
 	return attributes{
 		"VMSIZE":       root.Get("compute").Get("vmSize").Value,
 		"IPV4_DYNAMIC": address.Get("privateIpAddress").Value,
-		"IPV4_VIRTUAL": address.Get("publicIpAddress").Value,
+		"IPV4_VIRTUAL": func() string { return azurePublicAddress(s, address) },
 	}
+}
+
+// azurePublicAddress returns the VM's own address, and never the front end of a load balancer's rule.
+func azurePublicAddress(s *session, address *document.Node) string {
+	if basic := address.Get("publicIpAddress").Value(); basic != "" {
+		return basic
+	}
+	for _, entry := range children(s.tree(azureLoadBalancer).Get("loadbalancer").Get("publicIpAddresses")) {
+		if entry.Get("privateIpAddress").Value() == address.Get("privateIpAddress").Value() {
+			return entry.Get("frontendIpAddress").Value()
+		}
+	}
+	return ""
 }
 
 // azureHealth is the report of the WireServer's protocol, version 2012-11-30.
@@ -100,7 +120,7 @@ func (h Host) Report(ctx context.Context, failure error) error {
 	if !h.on("azure") {
 		return nil
 	}
-	h.Client.NoRedirects, h.Client.Temporary = true, azureTemporary()
+	h.Client.NoRedirects, h.Client.Temporary = true, azureTemporary("machine")
 	request := config.Request{URL: h.WireServerURL + "/machine/?comp=goalstate", Limit: document.MaxSize, Header: http.Header{
 		"X-Ms-Agent-Name": {"corebox"}, "X-Ms-Version": {"2012-11-30"},
 	}}

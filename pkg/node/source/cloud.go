@@ -7,8 +7,10 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"net"
 	"net/http"
 	"net/netip"
+	"net/url"
 	"strings"
 	"time"
 
@@ -30,6 +32,9 @@ func (h Host) connect(ctx context.Context, p *platform) *session {
 	h.Client.NoRedirects = true
 	s := &session{ctx: ctx, name: p.names[0]}
 	s.do = func(method, path string) ([]byte, error) {
+		if s.name == "azure" {
+			h.Client.Temporary = azureTemporary(path)
+		}
 		return h.Client.Do(ctx, method, config.Request{URL: h.MetadataURL + p.base + path, Header: s.header, Limit: document.MaxSize})
 	}
 	switch s.name {
@@ -37,11 +42,55 @@ func (h Host) connect(ctx context.Context, p *platform) *session {
 		s.header = http.Header{"Metadata-Flavor": {"Google"}}
 	case "azure":
 		s.header = http.Header{"Metadata": {"true"}}
-		h.Client.Temporary = azureTemporary()
+	case "openstack":
+		h.MetadataURL, s.err = h.reachableMetadataURL(ctx)
 	case "aws":
 		s.useTokens()
 	}
 	return s
+}
+
+// reachableMetadataURL returns the first address of the service that accepts a connection. It prefers
+// IPv4, and keeps trying while the cards come up.
+func (h Host) reachableMetadataURL(ctx context.Context) (string, error) {
+	if h.IPv6MetadataURLs == nil {
+		return h.MetadataURL, nil
+	}
+	ctx, cancel := context.WithTimeout(ctx, h.Client.Timeout)
+	defer cancel()
+	for {
+		var failures []string
+		for _, address := range append([]string{h.MetadataURL}, h.IPv6MetadataURLs()...) {
+			err := probe(ctx, address)
+			if err == nil {
+				return address, nil
+			}
+			failures = append(failures, err.Error())
+		}
+		err := errors.New("cannot reach the metadata service: " + strings.Join(failures, "; "))
+		select {
+		case <-ctx.Done():
+			return "", err
+		case <-time.After(250 * time.Millisecond):
+		}
+		if h.Client.Retrying != nil {
+			h.Client.Retrying(err)
+		}
+	}
+}
+
+// probe connects to the server of an HTTP URL, and sends nothing.
+func probe(ctx context.Context, address string) error {
+	u, err := url.Parse(address)
+	if err != nil {
+		return err
+	}
+	dialer := net.Dialer{Timeout: 3 * time.Second}
+	conn, err := dialer.DialContext(ctx, "tcp", net.JoinHostPort(u.Hostname(), cmp.Or(u.Port(), "80")))
+	if err != nil {
+		return err
+	}
+	return conn.Close()
 }
 
 // useTokens speaks EC2's IMDSv2, where 401 asks for a new token.

@@ -105,6 +105,10 @@ func TestAzure(t *testing.T) {
 		encoded("custom") + `</ns1:CustomData></ns1:LinuxProvisioningConfigurationSet></ns1:ProvisioningSection></ns0:Environment>`
 	for userData, want := range map[string]string{"user": "user quay [key one] <nil>", "": "custom quay [key one] <nil>"} {
 		h := host(t, files(dmi+"chassis_asset_tag", azureAssetTag), func(w http.ResponseWriter, r *http.Request) {
+			if r.URL.Path == "/metadata/loadbalancer" {
+				http.NotFound(w, r)
+				return
+			}
 			if r.Header.Get("Metadata") != "true" || r.URL.Path != "/metadata/instance" || r.FormValue("api-version") == "" {
 				w.WriteHeader(http.StatusBadRequest)
 			}

@@ -48,6 +48,10 @@ type Host struct {
 	MetadataURL string               // without a trailing slash
 	Client      fetch.Client
 
+	// IPv6MetadataURLs returns where OpenStack's service is for a node without IPv4: one URL for each
+	// card that is up. It may be nil.
+	IPv6MetadataURLs func() []string
+
 	// GuestInfo returns a setting of a VMware VM, or "". If nil, there is none.
 	GuestInfo func(name string) (string, error)
 	// AzureDisc returns Azure's ovf-env.xml, or nil; see the function AzureDisc. It may be nil.
