@@ -1,6 +1,7 @@
 // Package registry keeps the files of an update repository in an OCI registry, as one artifact
-// with a layer for each file. A tag names the artifact, so a change appears all at once. The
-// registry is not trusted: package tufclient verifies what it reads here, as from any mirror.
+// with a layer for each file, as far as its manifest can have them (see overflow.go). A tag names
+// the artifact, so a change appears all at once. The registry is not trusted: package tufclient
+// verifies what it reads here, as from any mirror.
 package registry
 
 import (
@@ -94,6 +95,7 @@ type Index struct {
 
 	digest     string   // of its manifest; "" if there is none
 	superseded []string // the digests of earlier manifests that the registry may still hold
+	overflow   overflow // the part of Files that the manifest does not list itself
 }
 
 // Read returns the current index. It downloads no manifest while known, which may be zero, is
@@ -124,6 +126,18 @@ func (c connection) index(ctx context.Context, known Index) (Index, error) {
 	}
 	for _, layer := range artifact.Layers {
 		index.Files[layer.Annotations[nameKey]] = layer
+	}
+	if list, found := index.Files[overflowName]; found {
+		delete(index.Files, overflowName)
+		index.overflow, err = c.readOverflow(ctx, list)
+		if err != nil {
+			return Index{}, err
+		}
+	}
+	for _, file := range index.overflow.Files {
+		if _, isListed := index.Files[nameOf(file)]; !isListed {
+			index.Files[nameOf(file)] = file
+		}
 	}
 	index.digest, index.superseded = digest, strings.Fields(artifact.Annotations[supersededKey])
 	return index, nil

@@ -37,7 +37,7 @@ func commit(t *testing.T, w *Writer, name string) string {
 	require.NoError(t, err)
 	_, err = w.List(t.Context())
 	require.NoError(t, err)
-	require.NoError(t, w.Commit(t.Context(), []v1.Descriptor{file}, nil))
+	require.NoError(t, w.Commit(t.Context(), []v1.Descriptor{file}, nil, byFirstLetter))
 	return w.index.digest
 }
 

@@ -2,9 +2,9 @@ package registry
 
 import (
 	"context"
-	"encoding/json"
 
 	v1 "github.com/google/go-containerregistry/pkg/v1"
+	"github.com/google/go-containerregistry/pkg/v1/types"
 
 	"github.com/corebox-os/corebox/pkg/update/internal/mutex"
 )
@@ -22,19 +22,20 @@ func (w *Writer) Value(ctx context.Context, name string) (string, error) {
 
 // SetValue writes what Value reads.
 func (w *Writer) SetValue(ctx context.Context, name, value string) error {
-	m, err := w.newManifest(ctx, valueType)
-	if err != nil {
-		return err
-	}
-	m.Layers = []v1.Descriptor{{MediaType: fileType, Digest: m.Config.Digest, Size: m.Config.Size}} // some registries require one
-	m.Annotations = map[string]string{valueKey: value}
-	data, err := json.Marshal(m)
-	if err != nil {
-		return err
-	}
-	digest, err := w.putManifest(ctx, w.tag.TagStr()+"."+name, data)
+	digest, err := w.writeEmpty(ctx, w.tag.TagStr()+"."+name, valueType, map[string]string{valueKey: value})
 	if err == nil && value != mutex.Free { // that manifest is used again
 		w.values = append(w.values, digest)
 	}
 	return err
+}
+
+// writeEmpty gives a tag to a manifest without files.
+func (w *Writer) writeEmpty(ctx context.Context, tag string, kind types.MediaType, annotations map[string]string) (digest string, err error) {
+	m, err := w.newManifest(ctx, kind)
+	if err != nil {
+		return "", err
+	}
+	m.Layers = []v1.Descriptor{{MediaType: fileType, Digest: m.Config.Digest, Size: m.Config.Size}} // some registries require one
+	m.Annotations = annotations
+	return w.writeManifest(ctx, tag, m)
 }

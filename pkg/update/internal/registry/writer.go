@@ -26,7 +26,11 @@ import (
 )
 
 // maxSuperseded limits the list of earlier manifests, for a registry that never deletes one.
+// With maxLayers, a manifest then stays within GitLab's 250 KB.
 const maxSuperseded = 2000
+
+// maxRequired keeps a manifest within maxManifest, in a registry that does not limit its layers.
+const maxRequired = 5000
 
 // A Writer changes the artifact. Readers see nothing of that before Commit. A registry has no
 // conditional write, so the caller holds a lock from the List before a Commit until that returns.
@@ -164,41 +168,68 @@ func (w *Writer) newManifest(ctx context.Context, kind types.MediaType) (v1.Mani
 	return v1.Manifest{SchemaVersion: 2, MediaType: types.OCIManifestSchema1, Config: config}, nil
 }
 
+func (w *Writer) writeManifest(ctx context.Context, tag string, m v1.Manifest) (digest string, err error) {
+	data, err := json.Marshal(m)
+	if err != nil {
+		return "", err
+	}
+	return w.putManifest(ctx, tag, data)
+}
+
 // Commit moves the tag to an artifact that has the files of the last List, with these changes.
-func (w *Writer) Commit(ctx context.Context, added []v1.Descriptor, removed []string) error {
+func (w *Writer) Commit(ctx context.Context, added []v1.Descriptor, removed []string, rank func(name string) Rank) error {
 	files := w.files()
 	for _, file := range added {
-		files[file.Annotations[nameKey]] = file
+		files[nameOf(file)] = file
 	}
 	for _, name := range removed {
 		delete(files, name)
+	}
+	sorted, required := byRank(files, rank)
+	const fitting = maxLayers - 1 // beside the list of the others
+	err := w.writeArtifact(ctx, sorted, max(fitting, min(required, maxRequired)))
+	if _, isRefused := errors.AsType[refusal](err); isRefused && required > fitting { // this registry has a limit
+		err = w.writeArtifact(ctx, sorted, fitting)
+	}
+	if err != nil {
+		return err
+	}
+	clear(w.uploaded)
+	w.values, w.index.Files = nil, files
+	if len(removed) > 0 {
+		_ = w.releaseHolders(ctx) // the change is published, and the next removal tries again
+	}
+	return nil
+}
+
+// writeArtifact gives the first files a layer in the artifact's own manifest, up to a limit.
+func (w *Writer) writeArtifact(ctx context.Context, files []v1.Descriptor, limit int) error {
+	limit = min(limit, len(files))
+	more, err := w.writeOverflow(ctx, files[limit:])
+	if err != nil {
+		return err
 	}
 	artifact, err := w.newManifest(ctx, configType)
 	if err != nil {
 		return err
 	}
-	for _, name := range slices.Sorted(maps.Keys(files)) {
-		artifact.Layers = append(artifact.Layers, files[name])
+	artifact.Layers = slices.Clone(files[:limit])
+	if len(more.Files) > 0 {
+		artifact.Layers = append(artifact.Layers, more.layer)
 	}
 	// A registry cannot list the manifests that have lost their tag, so the artifact does.
 	superseded := slices.Concat(w.index.superseded, slices.Compact(w.values), strings.Fields(w.index.digest))
+	if !slices.Equal(more.Holders, w.index.overflow.Holders) {
+		superseded = append(superseded, w.index.overflow.Holders...)
+	}
 	superseded = slices.DeleteFunc(superseded, func(digest string) bool { return slices.Contains(w.deleted, digest) })
 	superseded = superseded[max(0, len(superseded)-maxSuperseded):]
 	artifact.Annotations = map[string]string{supersededKey: strings.Join(superseded, " ")}
-	data, err := json.Marshal(artifact)
+	digest, err := w.writeManifest(ctx, w.tag.TagStr(), artifact)
 	if err != nil {
 		return err
 	}
-	if len(data) > maxManifest {
-		return fmt.Errorf("a registry cannot list %d files; run 'updatectl release prune'", len(files))
-	}
-	digest, err := w.putManifest(ctx, w.tag.TagStr(), data)
-	if err != nil {
-		return err
-	}
-	clear(w.uploaded)
-	w.values = nil
-	w.index.Files, w.index.digest, w.index.superseded = files, digest, superseded
+	w.index.digest, w.index.superseded, w.index.overflow = digest, superseded, more
 	return nil
 }
 
