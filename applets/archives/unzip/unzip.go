@@ -11,14 +11,13 @@ import (
 	"os"
 	"path"
 	"path/filepath"
-	"slices"
+	"strings"
 
 	"golang.org/x/sys/unix"
 
 	"github.com/corebox-os/corebox/pkg/base/archive"
 	"github.com/corebox-os/corebox/pkg/base/cli"
 	"github.com/corebox-os/corebox/pkg/base/filemode"
-	"github.com/corebox-os/corebox/pkg/base/glob"
 )
 
 // Exit codes of Info-ZIP's unzip.
@@ -28,13 +27,22 @@ type tool struct {
 	call                                     *cli.Call
 	dir                                      string
 	overwrite, never, update, flat, toStdout bool
-	quiet, test                              bool
+	quiet, test, list                        bool
 	into                                     archive.Extractor
 }
 
-// Main extracts or tests the members of a zip file.
+// Main extracts, tests or lists the members of a zip file.
 func Main(c *cli.Call) error {
+	if len(c.Args) > 0 && strings.HasPrefix(c.Args[0], "-Z") {
+		c.Args[0] = "-" + c.Args[0][len("-Z"):]
+		if c.Args[0] == "-" {
+			c.Args = c.Args[1:]
+		}
+		return Zipinfo(c)
+	}
 	t := &tool{call: c, dir: "."}
+	var excluded []string
+	c.Args, excluded = cutExcluded(c.Args)
 	o := c.Options("ARCHIVE [PATTERN...]", "unzip -oq tool.zip -d /opt/bin")
 	o.Value(&t.dir, 'd', "", "DIR", "extract into DIR")
 	o.Flag(&t.overwrite, 'o', "", "replace existing files")
@@ -43,25 +51,26 @@ func Main(c *cli.Call) error {
 	o.Flag(&t.flat, 'j', "", "leave out the members' directories")
 	o.Flag(&t.toStdout, 'p', "", "extract to standard output")
 	o.Flag(&t.test, 't', "", "only check the members")
-	o.Flag(&t.quiet, 'q', "", "print no names")
+	o.Flag(&t.list, 'l', "", "only list the members")
+	o.Flag(&t.quiet, 'q', "", "print no names; with -l, only the members")
+	o.Explain("-x PATTERN...", "leave out these members")
+	o.Explain("-Z", "as the first option: list as zipinfo does")
 	operands, err := o.Parse()
 	if err != nil {
 		return err
 	}
-	if len(operands) == 0 {
-		return cli.Usagef("expected a zip file")
-	}
-	r, err := zip.OpenReader(operands[0])
-	if err != nil {
-		return cli.ExitWith(exitNoArchive, cli.Cannot("read", operands[0], err))
-	}
-	defer func() { _ = r.Close() }()
-	return t.run(r.File, operands[1:])
+	return withMembers(operands, excluded, func(members []*zip.File) error {
+		if t.list {
+			list(c.Out, operands[0], members, t.quiet)
+			return nil
+		}
+		return t.run(members)
+	})
 }
 
-func (t *tool) run(members []*zip.File, patterns []string) (err error) {
+func (t *tool) run(members []*zip.File) (err error) {
 	if !t.test && !t.toStdout {
-		t.into = archive.Extractor{Umask: filemode.Umask(), KeepOld: !t.overwrite}
+		t.into = archive.Extractor{Modes: true, Umask: filemode.Umask(), KeepOld: !t.overwrite}
 		if err := os.MkdirAll(t.dir, 0o777); err != nil {
 			return err
 		}
@@ -70,19 +79,10 @@ func (t *tool) run(members []*zip.File, patterns []string) (err error) {
 		}
 		defer func() { err = errors.Join(err, t.into.Close()) }()
 	}
-	unmatched := slices.Clone(patterns)
 	for _, member := range members {
-		matches := func(pattern string) bool { return glob.Match(pattern, member.Name, false) }
-		if len(patterns) > 0 && !slices.ContainsFunc(patterns, matches) {
-			continue
-		}
-		unmatched = slices.DeleteFunc(unmatched, matches)
 		if err := t.take(member); err != nil {
 			t.call.Warn(cli.Cannot("extract", member.Name, err))
 		}
-	}
-	if len(unmatched) > 0 {
-		return cli.ExitWith(exitNoMatch, cli.Cannot("find", unmatched[0], errors.New("it is not in the archive")))
 	}
 	return nil
 }
@@ -112,7 +112,10 @@ func (t *tool) take(member *zip.File) error {
 
 func (t *tool) write(member *zip.File, content io.Reader) error {
 	mode := member.Mode()
-	h := &tar.Header{Name: member.Name, Typeflag: tar.TypeReg, Mode: int64(mode.Perm()), Size: int64(member.UncompressedSize64), ModTime: member.Modified}
+	if !hasUnixMode(member) {
+		mode &^= fs.FileMode(t.into.Umask)
+	}
+	h := &tar.Header{Name: member.Name, Typeflag: tar.TypeReg, Mode: int64(mode.Perm()), Size: int64(member.UncompressedSize64), ModTime: modified(member)}
 	if t.flat {
 		h.Name = path.Base(h.Name)
 	}

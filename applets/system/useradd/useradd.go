@@ -16,6 +16,7 @@ func Main(c *cli.Call) error {
 	user := types.PasswdUser{System: new(false), NoUserGroup: new(false), NoCreateHome: new(true)}
 	root := "/"
 	var groups []string
+	skeleton := ""
 	text := func(field **string) func(string) error {
 		return func(value string) error { *field = &value; return nil }
 	}
@@ -28,6 +29,7 @@ func Main(c *cli.Call) error {
 	o.Value(&groups, 'G', "groups", "GROUP,...", "supplementary groups")
 	o.Func(set(user.NoCreateHome, false), 'm', "create-home", "", "create the home directory")
 	o.Func(set(user.NoCreateHome, true), 'M', "no-create-home", "", "do not create it (default)")
+	o.Value(&skeleton, 'k', "skel", "DIR", "with -m: copy DIR into the new home directory (default: /etc/skel)")
 	o.Func(set(user.NoUserGroup, false), 'U', "user-group", "", "create a group with the user's name (default)")
 	o.Func(set(user.NoUserGroup, true), 'N', "no-user-group", "", "do not create it")
 	o.Func(text(&user.PasswordHash), 'p', "password", "HASH", "password hash")
@@ -54,6 +56,10 @@ func Main(c *cli.Call) error {
 	if err := later.applySecret(make([]string, shadowFields)); err != nil {
 		return t.fail("add", err)
 	}
+	fillHome, err := t.prepareSkeleton(skeleton, user)
+	if err != nil {
+		return err
+	}
 	if later.sharesID && user.UID != nil {
 		later.uid, user.UID = new(strconv.Itoa(*user.UID)), nil
 	}
@@ -62,8 +68,10 @@ func Main(c *cli.Call) error {
 	} else if err != nil {
 		return cli.Cannot("add", user.Name, err)
 	}
-	if later == (userChange{}) {
-		return nil
+	if later != (userChange{}) {
+		if err := t.changeUser(later); err != nil {
+			return t.fail("change the new user", err)
+		}
 	}
-	return t.fail("change the new user", t.changeUser(later))
+	return t.fail("fill the home directory of", fillHome())
 }

@@ -20,6 +20,7 @@ import (
 	"github.com/corebox-os/corebox/applets/network/ip"
 	"github.com/corebox-os/corebox/applets/network/ping"
 	"github.com/corebox-os/corebox/applets/network/ss"
+	"github.com/corebox-os/corebox/applets/network/sshkeygen"
 	"github.com/corebox-os/corebox/applets/network/wget"
 	"github.com/corebox-os/corebox/applets/node/kvctl"
 	"github.com/corebox-os/corebox/applets/node/kvd"
@@ -75,6 +76,7 @@ var own = cli.Table{
 	{Name: "ping", Group: "network", Summary: "Send ICMP echo requests to a host", Main: ping.Main},
 	{Name: "setfacl", Group: "files", Summary: "Give named users and groups access to files", Main: setfacl.Main},
 	{Name: "ss", Group: "network", Summary: "List open sockets", Main: ss.Main},
+	{Name: "ssh-keygen", Group: "network", Summary: "Create SSH keys, and search known_hosts files", Main: sshkeygen.Main},
 	{Name: "systemd-sysext", Group: "system", Summary: "Merge extensions into /usr, and link their files into /opt and /usr/local", Main: sysext.Main},
 	{Name: "toolbox", Group: "containers", Summary: "Run a privileged container with the node mounted, for debugging", Main: toolbox.Main},
 	{Name: "updatectl", Group: "node", Summary: "Manage OS updates and publish releases", Main: updatectl.Main},

@@ -17,10 +17,10 @@ groupmod groups guestd gunzip gzip halt head hexdump hostname hostnamectl id ini
 kvctl kvd ldd less live ln logger login losetup ls lsblk lscpu lsmod md5sum mkdir mkfifo mkfs.ext4 mkswap mktemp modprobe more
 mount mount.nfs mountpoint mv netstat nice nl nodectl noded nohup nproc nsenter nslookup numfmt od passwd paste pause pgrep
 pidof ping pkill podman poweroff printenv printf ps pwd readlink realpath reboot renice reset resize rev rm rmdir rmmod runc
-scp sed seq setfacl setsid sftp-server sh sha1sum sha256sum sha384sum sha512sum shuf shutdown sleep sort split ss sshd stat
+scp sed seq setfacl setsid sftp-server sh sha1sum sha256sum sha384sum sha512sum shuf shutdown sleep sort split ss ssh-keygen sshd stat
 stty su sudo sulogin swapoff swapon sync sysctl systemd-sysext tac tail tar tee test timedatectl timeout toolbox top touch tr true
 truncate tty umount uname uniq unxz unzip unzstd updatectl updated updateserver uptime useradd userdel usermod vi visudo vm
-watch wc wget which whoami xargs xxd xz xzcat yes zcat zgrep zstd zstdcat`
+watch wc wget which whoami xargs xxd xz xzcat yes zcat zgrep zipinfo zstd zstdcat`
 
 // Applets returns a table whose rows have only a name.
 func Applets() (table cli.Table) {
