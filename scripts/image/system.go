@@ -49,6 +49,10 @@ func (b *builder) system(s *base) (*root.Tree, error) {
 	}
 	t.Prune()
 	frame(t)
+	linkLocales(t)
+	if err := linkLibraries(t); err != nil {
+		return nil, err
+	}
 	if err := b.addExtra(t); err != nil {
 		return nil, err
 	}
