@@ -38,3 +38,14 @@ run 'The build cache.2'
 curl -fsS http://registry.example/v2/web/tags/list | grep latest
 run Compose.1
 [ "$(docker compose exec -T web cat /result)" = built ]
+
+# The login for a private registry has its password although the host has a credential helper.
+mkdir "$work/helper"
+printf '#!/bin/sh\ncat >/dev/null; [ "$1" = store ] || { echo "credentials not found in native keychain"; exit 1; }\n' >"$work/helper/docker-credential-secretservice"
+chmod +x "$work/helper/docker-credential-secretservice"
+PATH=$work/helper:$PATH
+docker() { echo hunter2 | command docker "$@" --username ann --password-stdin; }
+nodectl() { jq -e '.auths["registry.example"].auth | @base64d == "ann:hunter2"' "$6"; }
+docker --config "$work/fresh" login registry.example
+jq -e '.credsStore and .auths["registry.example"] == {}' "$work/fresh/config.json"
+. "$work/applications/Images.2"
