@@ -12,7 +12,7 @@ import (
 )
 
 // The two newest minor versions, each with a module in the directory releases.
-const previousMinor, currentMinor = "1.36", "1.37"
+const previousMinor, currentMinor = "1.37", "1.38"
 
 func TestMain(m *testing.M) {
 	lab.Main(m, "./fetch", "addons/build", "releases/build "+previousMinor, "releases/build "+currentMinor)

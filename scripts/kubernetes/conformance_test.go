@@ -27,9 +27,9 @@ const suiteDir = "../../build/peers/e2e" // what releases/build fills
 func TestKubernetesConformance(t *testing.T) {
 	c := newCluster(t, 1, false)
 	c.Step("enable", func() {
-		c.offer(c.current)
+		c.offer(c.previous) // the version of the suite, and of the report
 		c.offerAddons()
-		c.T.Log(c.Nodes[0].Run("nodectl kubernetes enable --addons flannel" + sources))
+		c.T.Log(c.Nodes[0].Run("nodectl kubernetes enable --addons flannel --version " + previousMinor + sources))
 		c.awaitReady()
 	})
 	c.Step("images", c.importSuiteImages)
@@ -105,7 +105,7 @@ func (c *cluster) runSuite() report {
 	cmd := exec.Command(suiteDir+"/ginkgo", "--no-color", "--silence-skips", "--timeout=5h", fmt.Sprint("--procs=", *processes),
 		"--label-filter=Conformance", "--focus="+*focus, "--output-dir="+logs, "--json-report=conformance.json",
 		suiteDir+"/e2e.test", "--", "--provider=skeleton", "--disable-log-dump", "--dump-logs-on-failure=false",
-		"--kubeconfig="+kubeconfig, "--kubectl-path="+c.current.dir+"/kubectl")
+		"--kubeconfig="+kubeconfig, "--kubectl-path="+c.previous.dir+"/kubectl")
 	cmd.Env = append(os.Environ(), c.useRegistry(), "HOME="+c.Dir) // HOME is for kubectl's cache
 	cmd.Stdout, cmd.Stderr = output, output
 	err = cmd.Run()

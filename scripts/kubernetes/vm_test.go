@@ -133,7 +133,7 @@ func (g *guest) prepareNode() {
 }
 
 func (g *guest) enable() {
-	g.T.Log(g.run("nodectl kubernetes enable --mirror " + guestMirror + " --registry " + guestRegistry))
+	g.T.Log(g.run("nodectl kubernetes enable --version " + currentMinor + " --mirror " + guestMirror + " --registry " + guestRegistry))
 	require.Contains(g.T, g.run("nodectl kubernetes status"), g.current.version)
 
 	// Pods cannot take all memory or all PIDs.
