@@ -80,5 +80,5 @@ volumes: {data: {}}`
 		query(deleteDuplicate)
 	})
 	o.Step("a transaction", func() { mustRebuild("deploy", "--pull", "--yes") })
-	o.Step("a restore of the files that the earlier image has written", func() { mustRebuild("restore", "--yes") })
+	o.Step("a restore of the files that the earlier image has written", func() { mustRebuild("restore", "--data-only", "--yes") })
 }
