@@ -161,6 +161,12 @@ func (s *stager) mayDelete(present *file) bool {
 	return isLeftover && !slices.ContainsFunc(s.namesOf(present), func(name string) bool { return !s.authors.isOwn(name) })
 }
 
+func (d *disk) askAuthors() {
+	for _, s := range d.stagers {
+		s.askAuthors()
+	}
+}
+
 // replace syncs the built files BEFORE they take the names of others.
 func (d *disk) replace(ctx context.Context, batch []placedFile) error {
 	if err := d.byPlace(ctx, batch, (*stager).build); err != nil {
@@ -169,6 +175,7 @@ func (d *disk) replace(ctx context.Context, batch []placedFile) error {
 	if err := atomicfile.SyncAll(d.dir()); err != nil {
 		return err
 	}
+	d.askAuthors()
 	for _, f := range batch {
 		if f.intact[f.file.Name] != "" || !f.canReplace(*f.file) { // it has turned out to be intact, or another file was first
 			continue
@@ -206,20 +213,31 @@ func (d *disk) expendable() []placedFile {
 	return append(others, state.Without(all, func(f placedFile) bool { return !isOrigin[f.file] })...)
 }
 
+// budget fails if the expendable files would not suffice.
+func (d *disk) budget() (free space, expendable []placedFile, err error) {
+	d.askAuthors()
+	free, err = freeSpace(d.dir())
+	if err != nil {
+		return free, nil, err
+	}
+	expendable = d.expendable()
+	if most := free.plus(spaceOf(expendable)); !most.holds(spaceOf(d.rest)) {
+		return free, nil, d.shortage(most)
+	}
+	return free, expendable, nil
+}
+
 // makeSpace deletes nothing if that would not suffice.
 func (d *disk) makeSpace(ctx context.Context) error {
-	needed, expendable := spaceOf(d.rest), d.expendable()
-	free, err := freeSpace(d.dir())
-	if err != nil {
+	if _, expendable, err := d.budget(); err != nil || len(expendable) == 0 {
 		return err
 	}
-	if !free.plus(spaceOf(expendable)).holds(needed) {
-		return d.shortage(free.plus(spaceOf(expendable)))
-	}
-	if len(expendable) == 0 {
-		return nil
-	}
 	if err := d.byPlace(ctx, d.rest, (*stager).prove); err != nil {
+		return err
+	}
+	needed := spaceOf(d.rest)
+	free, expendable, err := d.budget() // the proof may have taken hours
+	if err != nil {
 		return err
 	}
 	for len(expendable) > 0 && !free.usable().holds(needed) {

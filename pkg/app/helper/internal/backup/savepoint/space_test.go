@@ -7,7 +7,9 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"os"
+	"os/exec"
 	"path/filepath"
+	"sync"
 	"testing"
 	"time"
 
@@ -122,6 +124,44 @@ func TestNoFileOfAnUnknownWriterIsGivenUp(t *testing.T) {
 	w.log = writers.Log{data: {Entry: writers.Application}}
 	w.rollBack()
 	require.Equal(t, earlier, stateOf(t, data))
+}
+
+func TestNoFileIsGivenUpThatOthersWriteToDuringTheDownload(t *testing.T) {
+	for name, migrate := range map[string]func(w *world, data string){
+		"replaced": func(w *world, data string) {
+			for i := range photos {
+				w.write(photo(data, i), 0, []byte("v2"))
+			}
+		},
+		"deleted": func(w *world, data string) {
+			w.convertPhotos(data)
+			for i := range photos {
+				w.run("ln", photo(data, i)+".webp", photo(data, i)+".link")
+			}
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			w, data, _ := newFullDisk(t, func(w *world) { w.places[0].Source = w.places[0].Path })
+			migrate(w, data)
+			w.log = writers.Log{data: {Entry: writers.Application}}
+			edited := photo(data, 0) + map[string]string{"deleted": ".webp"}[name]
+			edit := sync.OnceFunc(func() {
+				w.write(edited, 0, []byte("an edit by SFTP"))
+				w.log = writers.Log{data: {Entry: writers.Application}, edited: {Content: writers.Others}}
+			})
+			download, dump := w.download, w.dump
+			w.download = func(from source, names []string, to string) error {
+				edit()
+				return download(from, names, to)
+			}
+			w.dump = func(from source, name string) *exec.Cmd {
+				edit()
+				return dump(from, name)
+			}
+			w.wayBack()
+			w.run("grep", "-rqF", "an edit by SFTP", filepath.Dir(data))
+		})
+	}
 }
 
 func TestRandomUpgradesOnFullDisks(t *testing.T) {

@@ -7,6 +7,7 @@ import (
 	"path/filepath"
 
 	"github.com/corebox-os/corebox/pkg/app/helper/internal/backup/frozen"
+	"github.com/corebox-os/corebox/pkg/app/helper/internal/backup/writers"
 )
 
 // This file finds the files that the failed version has changed. It changes nothing.
@@ -43,15 +44,21 @@ func (s *stager) look(ctx context.Context) (err error) {
 	if err != nil {
 		return err
 	}
-	log := s.authors.log
+	s.askAuthors()
+	return nil
+}
+
+// askAuthors comes again BEFORE each deletion, because others may have written during a download.
+func (s *stager) askAuthors() {
+	var log writers.Log
 	if s.place.IsShared {
+		var err error
 		log, err = s.observer.Log()
 		if err != nil {
 			s.notef("cannot tell who has written to %s: %v", s.place.Path, err)
 		}
 	}
 	s.authors = findAuthors(s.place, s.now.files, log, s.except)
-	return nil
 }
 
 // begin returns the regular files that have to be built.
