@@ -158,4 +158,6 @@ func TestAnOwnConnectionLastsIfItsServerSpeaksFirstAfterTheClosing(t *testing.T)
 		_, err = own.Read(make([]byte, 1))
 		require.NoError(t, err)
 	}
+	feeder := entrance.Peer{Service: "web", Address: netip.MustParseAddrPort(server.Addr().String())}
+	require.Equal(t, []entrance.Peer{feeder}, s.Connections("shop").WhileClosed.Peers, "what it has delivered goes away with the data")
 }

@@ -44,7 +44,7 @@ type DatabaseUse struct {
 	Last      time.Time      `json:"last"`
 }
 
-// Contacts are the TCP servers, except for DNS, that have accepted a connection since the entrance was last Closed.
+// Contacts are the TCP servers, except for DNS, that have accepted a connection or sent data since the entrance was last Closed.
 // They are known until it is Draining again.
 type Contacts struct {
 	Peers []Peer `json:"peers,omitempty"` // sorted

@@ -28,7 +28,7 @@ type PeerList string
 // The lists. Both have servers of the container's own application too.
 const (
 	Databases   PeerList = "databases"    // the servers that have responded from one of entrance.DatabasePorts
-	WhileClosed PeerList = "while-closed" // the TCP servers, except for DNS, that have accepted a connection
+	WhileClosed PeerList = "while-closed" // the TCP servers, except for DNS, that have accepted a connection, or have sent data on one
 )
 
 // An addressFamily has the offset of the source address in RFC 791 or RFC 8200.
@@ -65,7 +65,7 @@ func Watch(namespace *os.File, isClosed bool) error {
 }
 
 func watch(w writer, isClosed bool) error {
-	const dns, flagsOffset, syn, rst, ack = 53, 13, 0x02, 0x04, 0x10 // RFC 9293, section 3.1
+	const dns, flagsOffset, syn, rst, psh, ack = 53, 13, 0x02, 0x04, 0x08, 0x10 // RFC 9293, section 3.1
 	ports := &nftables.Set{Table: w.table, Name: "database-ports", ID: 1, KeyType: nftables.TypeInetService}
 	var numbers []nftables.SetElement
 	for _, port := range entrance.DatabasePorts() {
@@ -78,6 +78,7 @@ func watch(w writer, isClosed bool) error {
 	fromDatabase := match{sourcePort, &expr.Lookup{SourceRegister: register, SetName: ports.Name}}
 	isNoRefusal := hasBits(flags, []byte{rst}, []byte{0})
 	accepts := hasBits(flags, []byte{syn | ack}, []byte{syn | ack})
+	sendsData := hasBits(flags, []byte{psh}, []byte{psh}) // also on a connection from before the entrance was closed
 	isNoDNS := not(equals(sourcePort, binaryutil.BigEndian.PutUint16(dns)))
 
 	input := w.base("input", nftables.ChainHookInput, nftables.ChainPriorityMangle)
@@ -92,6 +93,7 @@ func watch(w writer, isClosed bool) error {
 		w.rule(input, protocol(unix.IPPROTO_TCP), fromDatabase, isReply(), isNoRefusal, Databases.noteSender(f))
 		if isClosed {
 			w.rule(input, protocol(unix.IPPROTO_TCP), accepts, isReply(), isNoDNS, WhileClosed.noteSender(f))
+			w.rule(input, protocol(unix.IPPROTO_TCP), sendsData, isReply(), isNoDNS, WhileClosed.noteSender(f))
 		} else {
 			w.conn.FlushSet(WhileClosed.set(f))
 		}
