@@ -155,6 +155,8 @@ func (p *transactionPlanner) surround() {
 	isOrdered := p.request.Purpose == spec.Trial && p.request.Transaction() != project.Transaction{}
 	step := p.record.Transaction.Step
 	switch {
+	case p.request.Purpose == spec.Boot && !p.record.Transaction.IsOpen():
+		p.ops.finish = append(p.ops.finish, RemoveRetired{}) // which an earlier boot may have failed at
 	case !isOrdered:
 	case step == state.Trying, step == state.Passed:
 		p.putWorkersLast()
@@ -195,14 +197,19 @@ func (p *transactionPlanner) putWorkersLast() {
 // a worker mostly has the image of a site.
 func (p *transactionPlanner) isServer(s spec.Service) bool {
 	if before, hasRun := p.record.Transaction.Served[s.Name]; hasRun {
-		return before.IsServer
+		return before.IsServer && (!before.IsUndeclared || !p.hasImageOfSite(s))
 	}
 	sharesImage := slices.ContainsFunc(p.request.Services, func(other spec.Service) bool { return other.Name != s.Name && other.Image.Is(s.Image) })
 	return len(s.Exposed) > 0 || s.ImageHasPorts && !sharesImage
 }
 
-func dependsOn(client, server spec.Service) bool {
-	return slices.ContainsFunc(client.Dependencies, func(d spec.Dependency) bool { return d.Name == server.Name })
+// hasImageOfSite reports whether another service with the same image serves on a port that is declared, or has a domain.
+func (p *transactionPlanner) hasImageOfSite(s spec.Service) bool {
+	return slices.ContainsFunc(p.request.Services, func(other spec.Service) bool {
+		served := p.record.Transaction.Served[other.Name]
+		isSite := served.IsServer && (!served.IsUndeclared || len(other.Routes()) > 0)
+		return other.Name != s.Name && other.Image.Is(s.Image) && isSite && len(s.Routes()) == 0
+	})
 }
 
 func isStore(service string, image spec.Image) bool {
@@ -211,7 +218,7 @@ func isStore(service string, image spec.Image) bool {
 
 // mayBeWorker reports whether nobody waits for a service, or connects to it, as far as the definitions tell.
 func (p *transactionPlanner) mayBeWorker(s spec.Service) bool {
-	isNeeded := slices.ContainsFunc(p.request.Services, func(other spec.Service) bool { return dependsOn(other, s) })
+	isNeeded := slices.ContainsFunc(p.request.Services, func(other spec.Service) bool { return other.DependsOn(s.Name) })
 	return !isNeeded && len(s.Ports) == 0 && len(s.Hosts) == 0 && !s.Once
 }
 
@@ -289,7 +296,7 @@ func (p *transactionPlanner) stopping(t state.Transaction, places []spec.Place) 
 func (p *transactionPlanner) clientsFirst() []spec.Service {
 	var clients, stores []spec.Service
 	for _, s := range slices.Backward(p.request.inOrder()) {
-		isBehindStore := slices.ContainsFunc(stores, func(store spec.Service) bool { return dependsOn(store, s) })
+		isBehindStore := slices.ContainsFunc(stores, func(store spec.Service) bool { return store.DependsOn(s.Name) })
 		if isStore(s.Name, s.Image) || isBehindStore {
 			stores = append(stores, s)
 		} else {

@@ -84,6 +84,8 @@ type run struct {
 	rests    map[containerRun]*health.Rest
 	crashes  map[containerRun]condition.Finding // the verdicts on the crashes before a run
 	lackedAt map[string]time.Time               // by service, when it last did not serve
+
+	crashedWrites map[string]crashedWrites // by container
 }
 
 func (e Executor) newRun(p decide.Plan, record state.Record) *run {
@@ -91,6 +93,7 @@ func (e Executor) newRun(p decide.Plan, record state.Record) *run {
 		Executor: e, plan: p, record: record,
 		probes: map[containerRoute]probe{}, deadlockedAt: map[string]time.Time{}, visits: map[page]visits{},
 		rests: map[containerRun]*health.Rest{}, crashes: map[containerRun]condition.Finding{}, lackedAt: map[string]time.Time{},
+		crashedWrites: map[string]crashedWrites{},
 	}
 }
 

@@ -22,7 +22,7 @@ type Indexer interface {
 }
 
 // rebuildIndexes follows the start of a service, and so comes BEFORE the start of its dependents and before the verdict.
-// Only a transaction fails for an index, because only there the earlier image gets its data back.
+// Only a transaction with a new image of the database fails for an index, because only there the earlier image gets its data back.
 func (u update) rebuildIndexes(ctx context.Context) error {
 	name := u.Service.Name
 	if u.Indexer == nil || u.Prepares == state.Initialising || len(u.record.Data[name].Places) == 0 {
@@ -43,7 +43,7 @@ func (u update) rebuildIndexes(ctx context.Context) error {
 	if err == nil && u.Indexer.IsDue(name) {
 		err = u.awaitRebuild(ctx, own[at])
 	}
-	if err != nil && u.progress == nil {
+	if err != nil && (u.progress == nil || !u.ChangesWriter) {
 		u.Host.Warnf("%v", about(name, err))
 		return nil
 	}

@@ -79,7 +79,8 @@ type node struct {
 	hasCrashed   bool
 	page         func(*box) project.Status // is how a container responds, if its service has a domain
 	pageTime     time.Duration
-	meanwhile    func() // is what somebody else does while a command sleeps, or nil
+	sleepTime    time.Duration // of each sleep, if that matters
+	meanwhile    func()        // is what somebody else does while a command sleeps, or nil
 }
 
 // call is each point at which the executor can be interrupted.
@@ -142,7 +143,9 @@ func (b *box) location() string {
 func (n *node) Now() time.Time { return n.now }
 
 // Sleep oversleeps, as on a very slow node, so that a timeout takes few rounds.
-func (n *node) Sleep(_ context.Context, d time.Duration) { n.idle(min(100*d, 10*time.Second)) }
+func (n *node) Sleep(_ context.Context, d time.Duration) {
+	n.idle(cmp.Or(n.sleepTime, min(100*d, 10*time.Second)))
+}
 
 // idle is the time in which a command holds up no restart.
 func (n *node) idle(d time.Duration) {

@@ -28,15 +28,26 @@ func (n *node) Sockets(_ context.Context, c *state.Container) (s state.Sockets, 
 	if slices.Contains(n.unchecked, b.Service) {
 		s.Declared = []string{"3000/tcp"}
 	}
-	if n.works(b) {
+	if n.works(b) && (n.isFollower == nil || !n.isFollower(b)) {
 		s.Open = append(s.Open, "3000/tcp")
 	}
 	return s, nil
 }
 
 func (n *node) Contacts(context.Context) (entrance.Contacts, error) { return n.contacts, nil }
-func (n *node) WroteBetween([]string, time.Time, time.Time) bool    { return n.crashWrites }
 func (n *node) KeepFiles(context.Context, *state.Container) error   { return n.call() }
+
+// WroteBetween goes by the last write to a file, as the times of files do.
+func (n *node) WroteBetween(_ []string, _, to time.Time) bool {
+	return n.crashWrites && (n.rewritesAfter == 0 || n.now.Sub(to) < n.rewritesAfter)
+}
+
+func (n *node) Stamp([]string) string {
+	if n.isLogging {
+		return n.now.String()
+	}
+	return ""
+}
 
 func (n *node) PostStart(_ context.Context, c *state.Container) error {
 	return n.onBox("post_start", c, func(b *box) { b.hooksRanAt = b.start })
@@ -73,6 +84,9 @@ func (n *node) Unretire(_ context.Context, c *state.Container) error {
 }
 
 func (n *node) RemoveRetired(_ context.Context, c *state.Container) error {
+	if n.keepsRetired {
+		return errEngine
+	}
 	return n.change(func() { n.takeRetired(c) })
 }
 

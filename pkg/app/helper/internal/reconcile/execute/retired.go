@@ -23,7 +23,7 @@ func (r *run) unretire(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	for _, c := range retired {
+	for _, c := range retired.Where(r.record.Transaction.IsOld) { // an earlier transaction may have left the others
 		if err := r.Host.Unretire(ctx, c); err != nil {
 			return fmt.Errorf("cannot bring the old container of service %s back: %w", c.Service, err)
 		}

@@ -39,9 +39,16 @@ func (r *run) noteServed(ctx context.Context) (map[string]state.Served, error) {
 				served.Pages = append(served.Pages, l.Published)
 			}
 		}
-		all[c.Service] = served
+		addReplica(all, c.Service, served)
 	}
 	return all, nil
+}
+
+func addReplica(all map[string]state.Served, service string, served state.Served) {
+	if other, hasOther := all[service]; hasOther {
+		served = served.SharedWith(other)
+	}
+	all[service] = served
 }
 
 func (r *run) servedBy(ctx context.Context, s spec.Service, c *state.Container) (state.Served, error) {
@@ -50,6 +57,7 @@ func (r *run) servedBy(ctx context.Context, s spec.Service, c *state.Container) 
 		return state.Served{}, err
 	}
 	served := state.Served{IsServer: sockets.IsServer(), Open: sockets.Open, Digest: s.Digest, Command: s.Command}
+	served.IsUndeclared = len(sockets.Open) > 0 && len(sockets.Serving()) == 0 && !sockets.SharesSocket
 	if activity, err := r.Host.Activity(ctx, c); err == nil { // otherwise it has just exited
 		served.WasBusy = health.IsAlwaysBusy(activity, r.Host.Now().Sub(c.StartedAt))
 	}

@@ -3,14 +3,16 @@ package execute
 import (
 	"context"
 	"fmt"
+	"maps"
 	"slices"
 	"strings"
-	"time"
 
+	"github.com/corebox-os/corebox/pkg/app/helper/internal/reconcile/decide"
 	"github.com/corebox-os/corebox/pkg/app/helper/internal/reconcile/health"
 	"github.com/corebox-os/corebox/pkg/app/helper/internal/reconcile/spec"
 	"github.com/corebox-os/corebox/pkg/app/helper/internal/reconcile/state"
 	"github.com/corebox-os/corebox/pkg/model/condition"
+	"github.com/corebox-os/corebox/pkg/model/project"
 )
 
 // This file finds out whether the start of a new container has ended well. Many programs migrate their data as they start.
@@ -30,10 +32,11 @@ func (r *run) noteSockets(ctx context.Context) {
 		if s, _ := r.plan.Find(c.Service); !s.Changed || s.Once {
 			continue
 		}
-		if sockets, err := r.Host.Sockets(ctx, c); err == nil && len(sockets.Open) > 0 { // otherwise it has just exited
-			all[c.Service] = state.Served{Open: sockets.Open, Digest: r.facts.Record.Settled[c.Service].Digest}
+		if sockets, err := r.Host.Sockets(ctx, c); err == nil { // otherwise it has just exited
+			addReplica(all, c.Service, state.Served{Open: sockets.Open, Digest: r.facts.Record.Settled[c.Service].Digest})
 		}
 	}
+	maps.DeleteFunc(all, func(_ string, served state.Served) bool { return len(served.Open) == 0 })
 	r.record.Trial.Served = all
 }
 
@@ -74,6 +77,10 @@ func (r *run) hasStarted(ctx context.Context, status state.Status, c *state.Cont
 }
 
 func (r *run) hasComeToRest(ctx context.Context, status state.Status, c *state.Container) bool {
+	if r.awaitsServer(ctx, status, c) { // its own start may begin only then
+		delete(r.rests, runOf(c))
+		return false
+	}
 	rest := r.rests[runOf(c)]
 	if rest == nil {
 		rest = &health.Rest{WasBusy: r.record.Transaction.Served[c.Service].WasBusy, Timeout: r.plan.Transaction().Timeout}
@@ -98,11 +105,39 @@ func (r *run) hasComeToRest(ctx context.Context, status state.Status, c *state.C
 	return hasEnded
 }
 
+func isDatabase(s spec.Service) bool {
+	return project.RoleOf(s.Name, s.Image.Repository(), nil) == project.DatabaseRole
+}
+
+// mayNeed reports whether a service may wait for another, or do its work there. It is never true in both directions.
+func mayNeed(client, server spec.Service) bool {
+	return client.DependsOn(server.Name) || isDatabase(server) && !isDatabase(client) && !server.DependsOn(client.Name)
+}
+
+// awaitsServer reports whether a changed server that a container may need is still starting. A worker that was held back is an exception:
+// it runs that early only if the servers wait for it.
+func (r *run) awaitsServer(ctx context.Context, status state.Status, c *state.Container) bool {
+	client, _ := r.plan.Find(c.Service)
+	wasHeldBack := slices.ContainsFunc(r.plan.Updates, func(u decide.Update) bool { return u.Service.Name == c.Service && u.AwaitsVerdict })
+	return !wasHeldBack && slices.ContainsFunc(r.plan.Services, func(server spec.Service) bool {
+		return server.Changed && !server.Once && mayNeed(client, server) && r.isOpening(ctx, status, server)
+	})
+}
+
+// isOpening reports whether a container of a service has not passed its health check, or has not opened its ports.
+func (r *run) isOpening(ctx context.Context, status state.Status, s spec.Service) bool {
+	return slices.ContainsFunc(status.Containers.Of(s.Name).Active(), func(c *state.Container) bool {
+		sockets, err := r.Host.Sockets(ctx, c)
+		return err != nil || c.Condition == condition.Starting || r.opens(r.record.Transaction.Served[s.Name], sockets, s, c).Problem != ""
+	})
+}
+
 func (r *run) lookForRest(ctx context.Context, status state.Status, c *state.Container) (look health.Look, err error) {
 	look = health.Look{At: r.Host.Now(), Output: r.Host.Output(ctx, c), Stamp: r.Host.Stamp(r.record.Transaction.Paths)}
+	client, _ := r.plan.Find(c.Service)
 	for _, other := range status.Containers.Active() {
-		s, _ := r.plan.Find(other.Service)
-		if s.Service == nil || len(s.Data) == 0 || slices.Contains(r.record.Transaction.Changed, s.Name) {
+		s, isWanted := r.plan.Find(other.Service)
+		if !isWanted || len(s.Data) == 0 || slices.Contains(r.record.Transaction.Changed, s.Name) && !mayNeed(client, s) {
 			continue
 		}
 		activity, err := r.Host.Activity(ctx, other)
@@ -115,35 +150,19 @@ func (r *run) lookForRest(ctx context.Context, status state.Status, c *state.Con
 	return look, err
 }
 
-// judgeCrashes fails a container that works only since its restart policy has started it again, on what its failed run has written.
-// Such a program has mostly skipped the rest of its migration.
-func (r *run) judgeCrashes(ctx context.Context, c *state.Container) condition.Finding {
-	if c.Restarts == 0 {
-		return condition.Finding{}
-	}
-	if f, isKnown := r.crashes[runOf(c)]; isKnown {
-		return f
-	}
-	var f condition.Finding
-	crash := r.Host.LastExit(ctx, c)
-	if health.IsOwnFault(r.plan.Request, c.Service, crash, r.lackedAt) && r.Host.WroteBetween(r.record.Transaction.Paths, crash.Began, crash.Ended) {
-		f = condition.Finding{
-			Problem: fmt.Sprintf("has exited with code %s after it had changed the data, and works only since its restart", crash.ExitCode),
-			Detail:  "; if that is meant, take a backup, and deploy with --no-backup", Final: true,
+// awaitFirstReplica lets one new container of a transaction migrate alone. Of two that race, one often crashes, and that would look
+// like a failed migration. It gives up on a container that waits, as for its peers.
+func (u update) awaitFirstReplica(ctx context.Context, first *state.Container) {
+	began := u.Host.Now()
+	whileItWorks := func() bool { return !u.progress.HasStalledSince(began, u.Host.Now()) && u.wait() }
+	u.await(ctx, whileItWorks, func(status state.Status) condition.Finding {
+		f, c := health.Replica(status, u.trial(), first, true), status.Containers.Find(first.ID)
+		switch {
+		case c == nil || !c.IsActive || c.Restarts > 0: // that is for the verdict
+			return condition.Finding{}
+		case f.Problem != "":
+			return f
 		}
-	}
-	r.crashes[runOf(c)] = f
-	return f
-}
-
-// noteLacks remembers when each service was last seen starting. A changed service was starting until the first look.
-func (r *run) noteLacks(now time.Time, lacks []health.Lack, except []string) {
-	for _, s := range r.plan.Services {
-		_, isKnown := r.lackedAt[s.Name]
-		isStarting := slices.ContainsFunc(lacks, func(l health.Lack) bool { return l.Want.Service == s.Name })
-		isFirstLook := !isKnown && s.Changed && !s.Once && !slices.Contains(except, s.Name)
-		if isStarting || isFirstLook {
-			r.lackedAt[s.Name] = now
-		}
-	}
+		return u.lackOfContainer(ctx, status, u.Service, c).Finding
+	})
 }

@@ -47,7 +47,12 @@ func (r *run) doOfTransaction(waits context.Context, op decide.Operation) error 
 	case decide.ReleaseSavepoint:
 		return r.releaseSavepoint(op)
 	case decide.RemoveRetired:
-		return r.removeRetired(ctx)
+		err := r.removeRetired(ctx)
+		if err != nil && r.plan.Purpose == spec.Boot { // the services have yet to start, and each boot tries again
+			r.Host.Warnf("%v", err)
+			return nil
+		}
+		return err
 	case decide.Abort:
 		return r.abort(ctx, op.Containers)
 	case decide.RollBack:
@@ -209,6 +214,9 @@ func (r *run) rollBack(ctx context.Context, op decide.RollBack) error {
 	r.noteContacts(context.WithoutCancel(ctx))
 	writers := r.record.Writers
 	r.record.NoteRollBack(way)
+	for _, e := range op.Except {
+		r.record.Transaction.Return.LeftToRestore = append(r.record.Transaction.Return.LeftToRestore, e.Path)
+	}
 	for location, history := range writers { // if the restore fails, this data returns as the failed version has left it
 		if (state.Restore{Exchanges: op.Except}).Covers(location) {
 			r.record.Writers[location] = history

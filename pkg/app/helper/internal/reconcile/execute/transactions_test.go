@@ -37,6 +37,11 @@ type gate struct {
 	contacts    entrance.Contacts
 	retired     []*box
 
+	rewritesAfter time.Duration   // the run after a crash writes to the same files
+	isLogging     bool            // some file of the data changes all the time
+	isFollower    func(*box) bool // whether a replica leaves its port to the leader
+	keepsRetired  bool            // the engine cannot remove them
+
 	paths        []string
 	sealed       map[string]directory
 	acknowledged [roles]int
@@ -48,7 +53,6 @@ func (n *node) CloseEntrance(context.Context) error { return n.change(func() { n
 func (n *node) OpenEntrance(context.Context) error {
 	return n.change(func() { n.isClosed, n.isHalted = false, false })
 }
-func (n *node) Stamp([]string) string { return "" }
 
 func (n *node) SetHalted(isHalted bool) error { return n.change(func() { n.isHalted = isHalted }) }
 

@@ -112,11 +112,13 @@ func (u update) awaitTurn(ctx context.Context) error {
 	wait := u.patiently()
 	for _, d := range u.Awaits {
 		if status, err := u.lookAt(ctx, d.Name); err == nil && health.Healthy(status, u.trial(), d.Name).Problem == "" {
+			u.noteProven(ctx, d.Name)
 			continue
 		}
 		last := u.await(ctx, wait, func(status state.Status) condition.Finding { return health.Healthy(status, u.trial(), d.Name) })
 		switch {
 		case last.Problem == "":
+			u.noteProven(ctx, d.Name)
 		case u.isTrial() && d.Required:
 			return fmt.Errorf("waits for %s, which %w", d.Name, u.failure(ctx, d.Name, last))
 		default:
@@ -235,7 +237,7 @@ func (u update) start(ctx context.Context, containers state.Containers) error {
 	if err := u.save(); err != nil {
 		return err
 	}
-	for _, c := range slices.Backward(containers) {
+	for i, c := range slices.Backward(containers) {
 		isDone := c.HasStarted && u.facts.Containers.Find(c.ID) == nil                     // it has ended since roll started it
 		if c.Condition.Runs() && u.plan.Purpose == spec.Boot && u.Service.HasPostStart() { // its restart policy has started it
 			if err := u.Host.PostStart(ctx, c); err != nil {
@@ -248,6 +250,10 @@ func (u update) start(ctx context.Context, containers state.Containers) error {
 		u.changed()
 		if err := u.Host.Start(ctx, c); err != nil {
 			return errors.Join(err, u.forgetStart(ctx, before))
+		}
+		isFirstOfSeveral := i > 0 && i == len(containers)-1
+		if isFirstOfSeveral && u.progress != nil && u.Service.Changed && !u.Service.Once {
+			u.awaitFirstReplica(ctx, c)
 		}
 	}
 	return nil

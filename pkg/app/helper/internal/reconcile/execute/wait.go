@@ -81,6 +81,9 @@ func (r *run) await(ctx context.Context, wait waiter, goal func(state.Status) co
 			if r.isTrial() {
 				r.noteCrashes(ctx, status)
 			}
+			if r.progress != nil {
+				r.noteCrashedWrites(ctx, status)
+			}
 			if f := goal(status); !f.IsUnknown || last.IsUnknown {
 				last = f
 			}
@@ -129,6 +132,9 @@ func (r *run) updateAll(ctx context.Context) (failure error) {
 			var err error
 			if u.JudgesServers && ctx.Err() == nil {
 				cutOff, err = r.judgeServers(ctx, wait)
+				for _, s := range r.plan.Services {
+					r.noteProven(ctx, s.Name)
+				}
 			}
 			if slices.Contains(cutOff, u.Service.Name) {
 				u.Stop, u.Remove, u.Revive = nil, nil, nil

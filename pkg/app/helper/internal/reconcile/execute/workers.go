@@ -32,7 +32,7 @@ func (r *run) judgeServers(ctx context.Context, wait waiter) (cutOff []string, e
 	if len(migrators) == 0 {
 		return nil, r.failureOfVersion(ctx, r.awaitVerdict(ctx, wait, verdict, workers))
 	}
-	whileTheyWork := func() bool { return !r.progress.HasStalled(r.Host.Now()) && wait() }
+	whileTheyWork := func() bool { return !r.progress.HasStalledSince(r.progress.Began, r.Host.Now()) && wait() }
 	last := r.awaitVerdict(ctx, whileTheyWork, verdict, workers)
 	if last.Problem == "" || last.Kind == condition.Ended || r.ended(ctx) != nil {
 		return nil, r.failureOfVersion(ctx, last)

@@ -2,12 +2,14 @@ package health
 
 import (
 	"slices"
+	"strconv"
 	"strings"
 	"time"
 
 	"github.com/corebox-os/corebox/pkg/app/helper/internal/reconcile/spec"
 	"github.com/corebox-os/corebox/pkg/app/helper/internal/reconcile/state"
 	"github.com/corebox-os/corebox/pkg/model/condition"
+	"github.com/corebox-os/corebox/pkg/model/project"
 )
 
 // portPatience is how long a container has to be idle before a port of its image counts as given up.
@@ -16,10 +18,10 @@ const portPatience = 30 * time.Second
 // Opens judges whether a new container has opened each port on which its predecessor listened, and which is still declared.
 //
 // A file cannot withdraw the EXPOSE of an image, but a setting can move that port or turn it off. So the container may give up a port
-// that only its image declares, once it has been idle for portPatience. It must have shown such a change: it has opened a port that
-// its predecessor lacked, or it has other settings and serves on another declared port.
+// that only its image declares, once it has been idle for portPatience. It must have shown such a change: it has moved to another
+// port, or it has other settings and serves on another declared port.
 func Opens(before state.Served, now state.Sockets, s spec.Service, idle time.Duration) (lack condition.Finding, givenUp []string) {
-	hasMoved := slices.ContainsFunc(now.Open, func(port string) bool { return !slices.Contains(before.Open, port) })
+	hasMoved := slices.ContainsFunc(now.Open, func(port string) bool { return isMove(before, now, s, port) })
 	isReconfigured := before.Digest != s.Digest && len(now.Serving()) > 0
 	for _, port := range before.Open {
 		if !slices.Contains(now.Declared, port) || slices.Contains(now.Open, port) {
@@ -39,6 +41,16 @@ func Opens(before state.Served, now state.Sockets, s spec.Service, idle time.Dur
 		return lack, nil
 	}
 	return condition.Finding{}, givenUp
+}
+
+// isMove reports whether an open port may have taken over from another. A port for control or metrics may open before a migration that hangs.
+func isMove(before state.Served, now state.Sockets, s spec.Service, port string) bool {
+	const firstRandom = 32768 // of the ports that the kernel chooses
+	text, _, _ := strings.Cut(port, "/")
+	number, _ := strconv.Atoi(text) // the kernel's table had a number
+	isRouted := slices.ContainsFunc(s.Routes(), func(r project.Route) bool { return int(r.Port) == number })
+	mayBeSet := before.Digest != s.Digest && number < firstRandom
+	return !slices.Contains(before.Open, port) && (slices.Contains(now.Declared, port) || isRouted || mayBeSet)
 }
 
 // ShowsItsStart reports whether a container has a port that it opens only when it has started: a declared port of its predecessor,

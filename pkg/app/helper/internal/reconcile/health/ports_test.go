@@ -9,6 +9,7 @@ import (
 
 	"github.com/corebox-os/corebox/pkg/app/helper/internal/reconcile/spec"
 	"github.com/corebox-os/corebox/pkg/app/helper/internal/reconcile/state"
+	"github.com/corebox-os/corebox/pkg/model/project"
 )
 
 func TestWhichPortsANewContainerHasToOpen(t *testing.T) {
@@ -26,15 +27,18 @@ func TestWhichPortsANewContainerHasToOpen(t *testing.T) {
 		"moved, and still starting":    {open: "4000/tcp", declared: "3000/tcp", idle: portPatience - 1, lacks: "3000"},
 		"moved":                        {open: "4000/tcp", declared: "3000/tcp", idle: portPatience, givesUp: "3000"},
 		"moved, but still published":   {open: "4000/tcp", declared: "3000/tcp", published: "3000/tcp", idle: time.Hour, lacks: "3000"},
+		"moved by its image":           {open: "4000/tcp", declared: "3000/tcp 4000/tcp", digest: "old", idle: portPatience, givesUp: "3000"},
+		"a new port for metrics":       {open: "4000/tcp", declared: "3000/tcp", digest: "old", idle: time.Hour, lacks: "3000"},
+		"a random port":                {open: "41234/tcp", declared: "3000/tcp", digest: "new", idle: time.Hour, lacks: "3000"},
 		"turned off by a setting":      {open: "3000/tcp", declared: "22/tcp 3000/tcp", digest: "new", idle: portPatience, givesUp: "22"},
 		"closed with the old settings": {open: "3000/tcp", declared: "22/tcp 3000/tcp", digest: "old", idle: time.Hour, lacks: "22"},
 	} {
 		now := state.Sockets{Open: strings.Fields(c.open), Declared: strings.Fields(c.declared), Published: strings.Fields(c.published)}
-		lack, givenUp := Opens(before, now, spec.Service{Digest: c.digest}, c.idle)
+		lack, givenUp := Opens(before, now, spec.Service{Service: &project.Service{}, Digest: c.digest}, c.idle)
 		require.Equal(t, c.lacks, strings.TrimPrefix(lack.Problem, "has not opened its port "), name)
 		require.Equal(t, c.givesUp, strings.Join(givenUp, " "), name)
 	}
-	lack, _ := Opens(before, state.Sockets{Open: []string{"4000/tcp"}, Declared: []string{"3000/tcp"}}, spec.Service{Exposed: []string{"3000"}}, time.Hour)
+	lack, _ := Opens(before, state.Sockets{Open: []string{"4000/tcp"}, Declared: []string{"3000/tcp"}}, spec.Service{Service: &project.Service{}, Exposed: []string{"3000"}}, time.Hour)
 	require.NotEmpty(t, lack.Problem, "the file exposes it")
 }
 

@@ -22,8 +22,8 @@ import (
 const (
 	// crashLoop is how many crashes make a failure, once the service's servers are up.
 	crashLoop = 3
-	// crashPatience is the least time for those crashes. A server may listen a moment before it takes clients.
-	crashPatience = 5 * time.Second
+	// CrashPatience is the least time for those crashes. A server may listen a moment before it takes clients.
+	CrashPatience = 5 * time.Second
 	// errorPatience is how long a site may respond with 500. Other errors, such as 503, say that it is not ready.
 	errorPatience = 30 * time.Second
 )
@@ -109,13 +109,20 @@ func (p *Progress) Note(s Sample) {
 }
 
 // Idle returns the time since the last sign of work on the data.
-func (p *Progress) Idle(now time.Time) time.Duration {
-	return min(now.Sub(p.Began), now.Sub(p.workedAt))
+func (p *Progress) Idle(now time.Time) time.Duration { return p.idle(now, p.Timeout) }
+
+// idle counts only hard work after some time, because a log file or the statistics of a database never stop changing.
+func (p *Progress) idle(now time.Time, weakSignsFor time.Duration) time.Duration {
+	last := p.workedAt
+	if now.Sub(p.Began) >= weakSignsFor {
+		last = p.busyAt
+	}
+	return min(now.Sub(p.Began), now.Sub(last))
 }
 
-// HasStalled reports whether the new version may be waiting for something that has not started.
-func (p *Progress) HasStalled(now time.Time) bool {
-	return p.Idle(now) >= min(errorPatience, p.Timeout/2)
+// HasStalledSince reports whether what has started at some time may be waiting for something that has not started.
+func (p *Progress) HasStalledSince(began, now time.Time) bool {
+	return min(now.Sub(began), p.idle(now, p.Timeout/2)) >= min(errorPatience, p.Timeout/2)
 }
 
 // seenLines has the lines of some output, without their digits. A loop that waits for something repeats itself, except for the time.
@@ -214,15 +221,11 @@ func (v *Verdict) Forgive(status state.Status) {
 	}
 }
 
-func dependsOn(client, server spec.Service) bool {
-	return slices.ContainsFunc(client.Dependencies, func(d spec.Dependency) bool { return d.Name == server.Name })
-}
-
 // IsOwnFault reports whether a service has crashed although all that it may need was up. lackedAt says when each service last did not serve.
 func IsOwnFault(r spec.Request, service string, crash state.Crash, lackedAt map[string]time.Time) bool {
 	crashed, _ := r.Find(service)
 	mayHaveWaited := slices.ContainsFunc(r.Services, func(other spec.Service) bool {
-		return other.Name != service && !dependsOn(other, crashed) && crash.Ended.Sub(lackedAt[other.Name]) < crashPatience
+		return other.Name != service && !other.DependsOn(crashed.Name) && crash.Ended.Sub(lackedAt[other.Name]) < CrashPatience
 	})
 	return crash.ExitCode != "" && crash.ExitCode != "0" && !crash.Began.IsZero() && !mayHaveWaited
 }
@@ -238,7 +241,7 @@ func (v *Verdict) mayKeepWaiting(status state.Status, l Lack, service string) bo
 	isUnready := !l.IsVisit || l.Status == http.StatusServiceUnavailable && server.Changed
 	isStarting := isUnready && !keepsCrashing(status, server.Name) && (!l.Final || hasRecovered)
 	mayMigrate := server.Changed && status.Now.Sub(v.Progress.workedAt) < errorPatience // the database of both
-	mayBeNeeded := dependsOn(client, server) || (len(server.Data) > 0 || mayMigrate) && !dependsOn(server, client)
+	mayBeNeeded := client.DependsOn(server.Name) || (len(server.Data) > 0 || mayMigrate) && !server.DependsOn(client.Name)
 	return server.Name != service && isStarting && mayBeNeeded
 }
 
@@ -259,7 +262,7 @@ func (v *Verdict) ofCrashes(status state.Status, f condition.Finding, awaitsServ
 		last = excuse{status.Now, restarts}
 	}
 	v.excuses[name] = last
-	f.Final = restarts-last.restarts >= crashLoop && status.Now.Sub(last.at) >= crashPatience && keepsCrashing(status, name)
+	f.Final = restarts-last.restarts >= crashLoop && status.Now.Sub(last.at) >= CrashPatience && keepsCrashing(status, name)
 	if f.Final {
 		f.Problem, f.Detail, f.IsAwaited = fmt.Sprintf("has crashed %d times", restarts), "", false
 	}
@@ -268,7 +271,7 @@ func (v *Verdict) ofCrashes(status state.Status, f condition.Finding, awaitsServ
 
 // IsInCrashLoop is false again once a container has kept running, as when its database has come up.
 func IsInCrashLoop(c *state.Container, now time.Time) bool {
-	hasKeptRunning := c.Condition.Runs() && now.Sub(c.StartedAt) >= crashPatience
+	hasKeptRunning := c.Condition.Runs() && now.Sub(c.StartedAt) >= CrashPatience
 	return c.Restarts >= crashLoop && !hasKeptRunning
 }
 

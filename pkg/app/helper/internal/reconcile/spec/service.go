@@ -6,6 +6,7 @@ package spec
 
 import (
 	"path"
+	"slices"
 	"strings"
 
 	"github.com/corebox-os/corebox/pkg/model/project"
@@ -135,4 +136,9 @@ func (i Image) Repository() string {
 	image, _, _ := strings.Cut(i.Name, "@")
 	name, _, _ := strings.Cut(path.Base(image), ":")
 	return path.Join(path.Dir(image), name)
+}
+
+// DependsOn reports whether a service names another in its depends_on.
+func (s Service) DependsOn(name string) bool {
+	return slices.ContainsFunc(s.Dependencies, func(d Dependency) bool { return d.Name == name })
 }

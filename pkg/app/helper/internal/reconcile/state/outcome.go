@@ -2,6 +2,7 @@ package state
 
 import (
 	"fmt"
+	"slices"
 	"strings"
 
 	"github.com/dustin/go-humanize/english"
@@ -15,6 +16,8 @@ type Return struct {
 	Contacts entrance.Contacts `json:"contacts,omitzero"`
 	// Replaced are the services that could not get their old containers back.
 	Replaced []string `json:"replaced,omitempty"`
+	// LeftToRestore are the paths whose data has not gone back, because a restore was about to replace it.
+	LeftToRestore []string `json:"leftToRestore,omitempty"`
 	// Lack is a sentence on a service that did not serve as before when the application opened.
 	Lack string `json:"lack,omitempty"`
 }
@@ -25,11 +28,13 @@ func (t Transaction) Outcome() string {
 	if t.Return.Lack != "" {
 		clauses[0] = "the data is back, but the old version did not work yet when the application opened: " + t.Return.Lack
 	}
-	missing := append(t.Return.missing(), t.WayBack.missing()...)
-	if len(missing) == 0 && t.Return.Lack == "" {
+	if left := t.Return.LeftToRestore; len(left) > 0 {
+		clauses[0] = "the data in " + FilesOf(left).String() + " has not gone back, because the restore that took over was interrupted; run that restore again"
+	}
+	if t.IsAllBack() && t.Return.Lack == "" {
 		clauses[0] += ", and no acknowledged write is lost"
 	}
-	clauses = append(clauses, missing...)
+	clauses = slices.Concat(clauses, t.Return.missing(), t.WayBack.missing())
 	if kept := t.WayBack.Kept; kept.Count > 0 {
 		clauses = append(clauses, "what others have written meanwhile to "+kept.String()+" has stayed")
 	}
@@ -43,6 +48,11 @@ func (t Transaction) Outcome() string {
 		clauses = append(clauses, "some of the new version's files were deleted, because the disk was short of space")
 	}
 	return strings.Join(clauses, "; ")
+}
+
+// IsAllBack reports whether the node has seen nothing of a failed transaction that has not gone back, or may not have.
+func (t Transaction) IsAllBack() bool {
+	return len(t.Return.missing())+len(t.WayBack.missing())+len(t.Return.LeftToRestore) == 0
 }
 
 // missing returns a clause for each thing that has not gone back, or may not have.

@@ -31,6 +31,15 @@ type Served struct {
 	Ports    []Listener `json:"ports,omitempty"`
 	// Pages are the published ports without a domain that answered an HTTP request, by their numbers on the node.
 	Pages []string `json:"pages,omitempty"`
+	// IsUndeclared says that it had only ports which nothing declares, as a worker has for its metrics.
+	IsUndeclared bool `json:"isUndeclared,omitempty"`
 	// WasBusy says that it kept using the CPU or the disk, so that its successor may never come to rest.
 	WasBusy bool `json:"wasBusy,omitempty"`
+}
+
+// SharedWith keeps the open ports that another replica has too. Only a leader may have the rest.
+func (s Served) SharedWith(other Served) Served {
+	s.Open = Without(s.Open, func(port string) bool { return !slices.Contains(other.Open, port) })
+	s.IsServer = s.IsServer && other.IsServer
+	return s
 }
