@@ -182,7 +182,9 @@ func (n node) carryOut(ctx context.Context, e *engine.Engine, a project.Assignme
 	if purpose == spec.Revert {
 		return executor.Revert(ctx, request)
 	}
+	before, _ := e.Load() // Converge reports a record that cannot be read
 	p, err := executor.Converge(ctx, request)
+	noteLateOutcome(e, before.Transaction)
 	if err != nil || purpose != spec.Trial && purpose != spec.Repair {
 		return p.Notes, err
 	}
@@ -190,6 +192,19 @@ func (n node) carryOut(ctx context.Context, e *engine.Engine, a project.Assignme
 		e.Warnf("%v", err)
 	}
 	return p.Notes, nil
+}
+
+// noteLateOutcome tells the status what a way back has not taken back, if it has ended without a deploy that could print that.
+func noteLateOutcome(e *engine.Engine, before state.Transaction) {
+	if !before.IsOpen() {
+		return
+	}
+	after, _ := e.Load() // then it has not ended
+	if t := after.Transaction; t.Step == state.Undone && !t.IsAllBack() {
+		if err := entrance.SetLateOutcome(e.Local, observe.Redact(e.Local, t.Outcome())); err != nil {
+			e.Warnf("%v", err)
+		}
+	}
 }
 
 // noteStuck tells the status why a plan has left the data of a failed upgrade halfway. A plan that was only interrupted, and a

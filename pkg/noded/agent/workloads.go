@@ -89,7 +89,7 @@ func (w *workloads) round(ctx context.Context) time.Duration {
 	for group, failure := range w.repairer.Failures() {
 		dead = append(dead, workload.OfGroup(group, failure))
 	}
-	w.report(dead, comparison.Undecided(), append(comparison.Names, w.exposures.Find()...), errors.Join(w.unitsErr, err), now)
+	w.report(dead, comparison.Undecided(), slices.Concat(comparison.Names, comparison.Outcomes, w.exposures.Find()), errors.Join(w.unitsErr, err), now)
 	awaitsTrial := len(comparison.OnTrial) > 0 && len(comparison.Findings) > 0 // no event says when it ends
 	if waiting || awaitsTrial {
 		return time.Second

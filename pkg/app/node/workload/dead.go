@@ -48,6 +48,7 @@ type Comparison struct {
 	Findings []condition.Finding
 	Names    []finding.Finding // the names that mislead their clients
 	Indexes  []finding.Finding // the databases whose indexes may miss rows
+	Outcomes []finding.Finding // what failed upgrades have not taken back
 	OnTrial  []string          // groups
 	Damaged  map[string]error  // why the node cannot read what a group wants, by group
 }
@@ -99,6 +100,7 @@ func (w *Watch) Compare(ctx context.Context, now time.Time) (Comparison, error) 
 	w.sight.isInDoubt = len(c.Findings)+len(c.OnTrial) > 0 // not every step of a recovery has an event
 	c.Damaged = failures
 	c.Indexes = brokenIndexes(locals, wants, c.OnTrial)
+	c.Outcomes = lateOutcomes(locals, wants, now)
 	c.Names = misleadingNames(w.members(facts.Containers))
 	if err := w.publishLocks(c.Findings); err != nil {
 		return c, err
