@@ -22,6 +22,8 @@ type Activation struct {
 	Rerun, Reread []string
 	// Targets are started again, for what they have newly got.
 	Targets []string
+	// Deferred says what takes effect only at the next boot, in sentences.
+	Deferred []string
 }
 
 // Activate returns what some changes take.
@@ -94,6 +96,9 @@ func (a *Activation) setting(c change.Change) {
 	case dir == "/etc/udev/rules.d":
 		a.run("udevadm", "control", "--reload")
 		a.run("udevadm", "trigger", "--action=add", "--settle")
+	case dir == "/etc/systemd/system-generators":
+		a.NeedsReload = true
+		a.Deferred = append(a.Deferred, "the units that "+c.Path+" generates start and stop only at the next boot")
 	case strings.HasPrefix(c.Path, "/etc/systemd/system"), within(c.Path, "/run/systemd/system", "/run/systemd/system.control"),
 		strings.HasPrefix(c.Path, quadletDir), strings.HasPrefix(c.Path, runtimeQuadletDir):
 		a.NeedsReload = true

@@ -9,6 +9,7 @@ import (
 	"github.com/coreos/ignition/v2/config/v3_5/types"
 
 	"github.com/corebox-os/corebox/pkg/node/change"
+	"github.com/corebox-os/corebox/pkg/node/internal/unitset"
 )
 
 // A mount is a mount unit or a line of fstab.
@@ -121,6 +122,9 @@ func (p *planner) lintFstab(at position, e change.Entry) {
 			continue
 		}
 		m := mount{f[0], f[1], f[2], strings.Split(append(f, "")[3], ",")}
+		if unitset.IsAPIMount(m.where) && len(f) > 3 && f[3] != "defaults" {
+			p.Warnf(at, "the options for %s are ignored: systemd mounts it by itself; use a service that runs 'mount -o remount,...'", m.where)
+		}
 		if path.IsAbs(m.where) && m.fsType != "swap" {
 			p.lintMount(at, m)
 		}

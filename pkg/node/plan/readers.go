@@ -36,8 +36,7 @@ func WithReaders(changes []change.Change, system System, layers []Layer, units *
 		}
 		reads := f.readsOf(u)
 		for i, c := range changes {
-			verb := reads.verbFor(c)
-			if r := (change.Reader{Unit: unitset.Pattern(u.Name), Verb: verb}); verb != "" && mayBeRead(c) && !slices.Contains(c.Readers, r) {
+			if r := f.readerOf(u, reads, c); r.Verb != "" && mayBeRead(c) && !slices.Contains(c.Readers, r) {
 				changes[i].Readers = append(slices.Clip(c.Readers), r)
 			}
 		}
@@ -87,6 +86,41 @@ type reads struct {
 	restart  change.Verb
 }
 
+// anyInstance stands for %i in the patterns of a template. It matches what "*" does.
+const anyInstance = "**"
+
+// readerOf returns one instance of a template for a file that is that instance's alone, as with EnvironmentFile=/etc/app/%i.env.
+func (f readerFinder) readerOf(u *unitset.Unit, r reads, c change.Change) change.Reader {
+	all := change.Reader{Unit: unitset.Pattern(u.Name), Verb: r.verbFor(c)}
+	if all.Verb == "" {
+		return all
+	}
+	var instances []string
+	for _, pattern := range slices.Concat(r.atStart, r.onReload, r.tested, r.others) {
+		if top, found := matchAbove(pattern, c.Path); found {
+			instances = append(instances, instanceIn(pattern, top))
+		}
+	}
+	if instances = slices.Compact(instances); len(instances) != 1 || instances[0] == "" {
+		return all
+	}
+	instance := f.units.Unit(strings.Replace(u.Name, "@.", "@"+instances[0]+".", 1))
+	if instance == nil { // it is masked
+		return change.Reader{}
+	}
+	return change.Reader{Unit: instance.Name, Verb: f.readsOf(instance).verbFor(c)}
+}
+
+// instanceIn returns what a path has where its pattern has anyInstance, or "" if that is not certain.
+func instanceIn(pattern, name string) string {
+	before, after, found := strings.Cut(pattern, anyInstance)
+	instance := strings.TrimSuffix(strings.TrimPrefix(name, before), after)
+	if !found || before+instance+after != name || !unitName().MatchString("a@"+instance+".service") {
+		return ""
+	}
+	return instance
+}
+
 // verbFor prefers a restart, because only that proves that the service can start with the file.
 func (r reads) verbFor(c change.Change) change.Verb {
 	matches := func(pattern string) bool { _, found := matchAbove(pattern, c.Path); return found }
@@ -125,7 +159,7 @@ func (f readerFinder) restartVerb(u *unitset.Unit) change.Verb {
 
 func (f readerFinder) readsOf(u *unitset.Unit) reads {
 	r := reads{restart: f.restartVerb(u)}
-	unit := unitset.Pattern(u.Name)
+	unit := strings.Replace(u.Name, "@.", "@"+anyInstance+".", 1)
 	stem := strings.TrimSuffix(unit, ".service")
 	prefix, instance, _ := strings.Cut(stem, "@")
 	specifiers := strings.NewReplacer("%i", instance, "%I", "*", "%H", "*", "%l", "*", "%n", unit, "%N", stem, "%p", prefix, "%E", "/etc", "%S", "/var/lib", "%t", "/run")
@@ -216,6 +250,6 @@ func (f readerFinder) pathsIn(text string) (patterns []string) {
 func isShared(dir string) bool {
 	const shared = `/ /etc /etc/corebox /etc/systemd /etc/systemd/system /var /var/lib /var/lib/corebox /var/home /var/root /var/opt /var/opt/bin
 		/var/usrlocal /var/usrlocal/bin /var/usrlocal/sbin /run /tmp /mnt /media`
-	dir = strings.TrimSuffix(dir, "/*")
+	dir = strings.TrimSuffix(strings.ReplaceAll(dir, anyInstance, "*"), "/*")
 	return dir == "" || slices.Contains(strings.Fields(shared), dir) || path.Dir(dir) == "/var/home"
 }

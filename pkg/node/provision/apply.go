@@ -43,8 +43,12 @@ func (n *Node) Diff(ctx context.Context, d Document) ([]change.Change, error) {
 	if lockout := n.checkAccess(changes); lockout != nil {
 		n.logf("warning: %v", lockout)
 	}
+	if err != nil {
+		return visible(changes), err
+	}
+	sw, err := n.planSwitch(changes)
 	if err == nil {
-		_, err = n.planSwitch(changes)
+		sw.warnDeferred()
 	}
 	return visible(changes), err
 }

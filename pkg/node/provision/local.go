@@ -30,7 +30,7 @@ import (
 // Local returns the running node. It refuses any other Linux host.
 func Local(log io.Writer) (*Node, error) {
 	n := &Node{Root: "/", Run: run, Output: output, Log: log, StageArguments: stageArguments}
-	n.listCards, n.ownUnit = n.localCards, ownUnit()
+	n.listCards, n.ownUnit = n.localCards, serviceOf("/proc/self")
 	release, _ := os.ReadFile("/usr/lib/os-release")
 	if !slices.Contains(strings.Fields(string(release)), "ID=corebox") || !n.exists("/var/lib/corebox/machine-id") {
 		return nil, errors.New("cannot do this here: not a corebox node; 'nodectl config check' works on any host")

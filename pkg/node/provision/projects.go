@@ -89,8 +89,12 @@ func (n *Node) restoreProjects(groups []string) (left, outcome string) {
 }
 
 // revertProjects stores what is left with the trial, because another process may report its failure.
-func (n *Node) revertProjects(state trialState, groups []string) {
+func (n *Node) revertProjects(state trialState, groups, left []string) {
 	state.Left, state.Outcome = n.restoreProjects(groups)
+	if state.Left != "" {
+		left = append(left, state.Left)
+	}
+	state.Left = strings.Join(left, "; ")
 	if state.Left == "" && state.Outcome == "" {
 		return
 	}

@@ -32,6 +32,10 @@ type unitSwitch struct {
 	known    []unit           // before the switch
 	outdated []unitset.Object // to delete
 	isForced bool
+	// mayLeaveOrphans says that a unit may stop without its stop commands.
+	mayLeaveOrphans bool
+	// left says which volumes and networks a forced switch cannot create again.
+	left []string
 }
 
 // unitsAfter returns the units that the node has once some changes are made.
@@ -93,6 +97,7 @@ func (sw *unitSwitch) plan(ran []string) error {
 	}
 	sw.Transition, sw.changes = sw.node.transition(sw.changes)
 	sw.Unfinished.Ran = append(sw.Unfinished.Ran, ran...)
+	sw.addLostUnits()
 	found, findErr := sw.findOutdated()
 	var showErr error
 	sw.known, showErr = sw.node.units(sw.Concerned())
@@ -101,15 +106,15 @@ func (sw *unitSwitch) plan(ran []string) error {
 		sw.States[u.name] = u.switchState()
 	}
 	sw.steps = unitset.Switch(sw.Transition)
-	refusals := sw.steps.Refusals
+	sw.steps.Deferred = append(sw.steps.Deferred, sw.settings.Deferred...)
 	for _, f := range found {
 		if obstacle := f.object.Obstacle(f.Found, sw.Before, sw.steps.Stop); obstacle != "" {
-			refusals = append(refusals, obstacle)
+			sw.left = append(sw.left, obstacle)
 		} else {
 			sw.outdated = append(sw.outdated, f.object)
 		}
 	}
-	if len(refusals) > 0 {
+	if refusals := slices.Concat(sw.steps.Refusals, sw.left); len(refusals) > 0 {
 		return errors.New(strings.Join(refusals, "; "))
 	}
 	return errors.Join(findErr, showErr)
@@ -165,13 +170,14 @@ func (n *Node) beginRevert(ran []string) *unitSwitch {
 	sw := n.forceSwitch(reversal, ran)
 	if err := sw.stop(); err != nil {
 		n.logf("warning: %v", err)
+		sw.left = append(sw.left, err.Error())
 	}
 	return sw
 }
 
-// ownUnit returns the service whose cgroup has this process, or "".
-func ownUnit() string {
-	text, _ := os.ReadFile("/proc/self/cgroup") // without it, no unit is known to be needed
+// serviceOf returns the service whose cgroup has the process with some directory in /proc, or "".
+func serviceOf(process string) string {
+	text, _ := os.ReadFile(process + "/cgroup") // without it, no unit is known
 	for name := range strings.SplitSeq(strings.TrimSpace(string(text)), "/") {
 		if path.Ext(name) == ".service" {
 			return name

@@ -12,6 +12,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/corebox-os/corebox/pkg/box/quadlet"
 	"github.com/corebox-os/corebox/pkg/node/internal/unitset"
 )
 
@@ -24,7 +25,9 @@ type foundObject struct {
 
 // findOutdated returns the objects that the engine has with other settings, and notes their services as Recreated.
 func (sw *unitSwitch) findOutdated() (outdated []foundObject, failed error) {
-	if sw.node.Output == nil || sw.Before.Unit("boxd.service") == nil {
+	// A request would start an engine that has never run, perhaps just before its disk is mounted.
+	hasRun := sw.node.exists("/var/lib/docker") || sw.node.mayHaveFiles("/var/lib/boxd")
+	if sw.node.Output == nil || sw.Before.Unit("boxd.service") == nil || !hasRun {
 		return nil, nil
 	}
 	for _, o := range unitset.ChangedObjects(sw.Before, sw.After) {
@@ -121,14 +124,28 @@ func (sw *unitSwitch) deleteOutdated() (failed error) {
 	return failed
 }
 
-// deleteInBoot is for a boot that has undone a trial, whose settings the objects may have. The engine does not run yet, so
-// a unit deletes each before its service starts. Containers that a power cut has left would prevent that.
+// deleteScript takes the kind and the name of an object. It asks the engine whether a volume has files of its own, because
+// the volume may not be as its file says. Containers that a power cut has left would prevent the deletion.
+const deleteScript = `set -e
+if [ "$0" = volume ]; then
+	case $(box volume inspect --format '{{json .Options}}' -- "$1") in
+	*'"device":"'[!\"]*) ;;
+	*)
+		dir=$(box volume inspect --format '{{.Mountpoint}}' -- "$1")
+		files=$(ls -A -- "$dir")
+		[ -z "$files" ] || { echo "the volume $1 keeps its settings, because it has data"; exit 1; }
+	esac
+fi
+box container prune --force --filter=label=` + quadlet.UnitLabel + `
+box "$0" rm -- "$1"`
+
+// deleteInBoot is for a boot that has changed files, as when it undoes a trial. The engine does not run yet, so a unit deletes
+// each object before its service starts.
 func (s *script) deleteInBoot(changed []unitset.Object) {
-	const remove = `box container prune --force --filter=label=PODMAN_SYSTEMD_UNIT; box "$$0" rm -- "$$1"`
 	for _, o := range changed {
-		if o.Previous != nil && o.Previous.IsDisposable() && o.IsDisposable() {
+		if o.Previous != nil {
 			s.run("systemd-run", "--quiet", "--collect", "--no-block", "--service-type=oneshot", "--property=Before="+o.Service,
-				"--property=After=boxd.socket", "/usr/bin/sh", "-c", remove, o.Kind, o.Name)
+				"--property=After=boxd.socket", "/usr/bin/sh", "-c", strings.ReplaceAll(deleteScript, "$", "$$"), o.Kind, o.Name)
 		}
 	}
 }

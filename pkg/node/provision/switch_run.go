@@ -91,18 +91,24 @@ func (sw *unitSwitch) stop() error {
 	s.stop(sw.steps.Stop)
 	if s.err != nil { // finish stops them again, and that counts
 		sw.node.logf("warning: %v", s.err)
+		sw.mayLeaveOrphans = true
 	}
 	return sw.deleteOutdated()
+}
+
+func (sw *unitSwitch) warnDeferred() {
+	for _, sentence := range sw.steps.Deferred {
+		sw.node.logf("warning: %s", sentence)
+	}
 }
 
 // finish comes AFTER the files are written.
 func (sw *unitSwitch) finish() error {
 	steps, s := sw.steps, script{node: sw.node}
-	for _, sentence := range steps.Deferred {
-		sw.node.logf("warning: %s", sentence)
-	}
+	sw.warnDeferred()
 	s.load(sw.settings, sw.changes, steps.NeedsReload)
 	s.stop(steps.StopLate)
+	sw.removeOrphans(&s)
 	s.resetFailed(slices.Concat(steps.Gone, steps.Watched))
 	s.applySettings(sw.settings)
 	s.systemctl(steps.StartFirst, "start")

@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"os"
+	"os/exec"
 	"slices"
 	"strings"
 	"testing"
@@ -123,6 +124,128 @@ func TestAVolumeIsCreatedAgainOnlyWhileItIsEmpty(t *testing.T) {
 	n.must(os.Remove(n.path(data + "/saved-at-the-stop")))
 	n.must(n.setGroups("web", changed))
 	n.ran("box volume rm -- systemd-v\nsystemctl daemon-reload")
+}
+
+func TestARevertNamesTheVolumeThatHasGotData(t *testing.T) {
+	const data = "/var/lib/boxd/volumes/systemd-v/_data"
+	volume := func(lines string) string { return oneFile("/etc/containers/systemd/v.volume", "[Volume]\n"+lines) }
+	n := groupNode(t, "")
+	n.must(n.setGroups("web", volume("Type=tmpfs\nDevice=tmpfs")))
+	trial := trialOf("web", volume(""))
+	n.must(n.TryGroups(t.Context(), trial))
+	n.write(data+"/precious", "")
+	n.Output = func(command ...string) (string, error) {
+		return map[string]string{"ls": "systemd-v\n", "inspect": `{"Mountpoint": "` + data + `"}`}[command[min(4, len(command)-1)]], nil
+	}
+	_, err := n.RevertGroups("unhealthy")
+	n.must(err)
+	assert.NotContains(t, n.commands.String(), "volume rm")
+	assert.ErrorContains(t, n.withLeft(errors.New("unhealthy"), trial.ID), "not everything was reverted: the volume systemd-v")
+}
+
+func TestAPlanDoesNotStartAnEngineThatHasNeverRun(t *testing.T) {
+	n := groupNode(t, "")
+	n.Output = func(command ...string) (string, error) {
+		assert.NotContains(t, command, "box")
+		return "", nil
+	}
+	n.must(n.setGroups("web", oneFile("/etc/containers/systemd/v.volume", "[Volume]")))
+}
+
+func TestABootDeletesNoVolumeWithFilesOfItsOwn(t *testing.T) {
+	const box = `box() { case "$*" in *Options*) echo "$OPTIONS";; *Mountpoint*) echo "$DIR";; *) echo "ran $*";; esac; }` + "\n"
+	full := t.TempDir()
+	require.NoError(t, os.WriteFile(full+"/.precious", nil, 0o600))
+	for _, c := range []struct {
+		options, dir string
+		isDeleted    bool
+	}{
+		{"null", full, false}, {`{"device":""}`, full, false}, {"{}", "", false}, {"", full + "/absent", false},
+		{"{}", t.TempDir(), true}, {`{"device":"/srv/a","o":"bind"}`, full, true},
+	} {
+		cmd := exec.Command("sh", "-c", box+deleteScript, "volume", "v")
+		cmd.Env = append(os.Environ(), "OPTIONS="+c.options, "DIR="+c.dir)
+		output, err := cmd.Output()
+		assert.Equal(t, c.isDeleted, err == nil, c)
+		assert.Equal(t, c.isDeleted, strings.Contains(string(output), "ran volume rm -- v"), c)
+	}
+}
+
+func TestAGroupStopsTheUnitsWhoseFilesWereLost(t *testing.T) {
+	const quadlets = "/etc/containers/systemd/"
+	config := `storage: {files: [
+  {path: /etc/containers/systemd/c.container, contents: {inline: "[Container]\nImage=i.image\nNetwork=n.network\nVolume=v.volume:/v"}},
+  {path: /etc/containers/systemd/d.container, contents: {inline: "[Container]\nImage=b.build"}},
+  {path: /etc/containers/systemd/b.build, contents: {inline: "[Build]\nImageTag=b\nFile=/etc/Containerfile"}},
+  {path: /etc/containers/systemd/i.image, contents: {inline: "[Image]\nImage=busybox"}},
+  {path: /etc/containers/systemd/v.volume, contents: {inline: "[Volume]"}},
+  {path: /etc/containers/systemd/n.network, contents: {inline: "[Network]"}}]}
+systemd: {units: [
+  {name: a.service, enabled: true, contents: "[Service]\nExecStart=/usr/bin/sync\n[Install]\nWantedBy=multi-user.target"},
+  {name: api.socket, enabled: true, contents: "[Socket]\nListenStream=2375\nService=docker.service\n[Install]\nWantedBy=sockets.target"}]}
+`
+	const removesContainer = "box rm --force label=PODMAN_SYSTEMD_UNIT=c.service"
+	for _, c := range []struct{ file, text, stops, runs string }{
+		{file: units + "a.service", stops: "a.service"},
+		{file: units + "api.socket", stops: "api.socket .*boxd.service"},
+		{file: quadlets + "c.container", stops: "c.service", runs: removesContainer},
+		{file: quadlets + "c.container", text: "[Container]\nTypo=1", stops: "c.service", runs: removesContainer},
+		{file: quadlets + "n.network", stops: "c.service", runs: removesContainer},
+		{file: quadlets + "v.volume", stops: "c.service"},
+		{file: quadlets + "i.image", stops: "c.service"},
+		{file: quadlets + "b.build", stops: "d.service"},
+	} {
+		t.Run(c.file, func(t *testing.T) {
+			n := groupNode(t, "")
+			n.must(os.Remove(n.path("/usr/bin/box"))) // so that nothing is pulled
+			n.must(n.setGroups("web", config))
+			n.must(os.Remove(n.path(c.file)))
+			if c.text != "" {
+				n.write(c.file, c.text)
+			}
+			n.write("/proc/7/environ", "A=b\x00LISTEN_FDNAMES=boxd.socket:api.socket\x00")
+			n.write("/proc/7/cgroup", "0::/system.slice/boxd.service/engine\n")
+			n.runs("a.service", "c.service", "d.service", "api.socket", "boxd.service")
+			show := n.Output
+			n.Output = func(command ...string) (string, error) {
+				if filter, found := strings.CutPrefix(command[len(command)-1], "--filter="); found {
+					return filter, nil // as the container's ID
+				}
+				return show(command...)
+			}
+			n.commands.Reset()
+			n.must(n.setGroups("other", oneFile("/etc/other", "")))
+			assert.NotContains(t, n.commands.String(), "stop --", "another group's change does not concern it")
+			n.must(n.setGroups("web", ""))
+			assert.Regexp(t, "stop -- .*"+c.stops, n.commands.String())
+			n.ran(c.runs)
+		})
+	}
+}
+
+func TestOptionsOfAMountThatSystemdMakesAreNamed(t *testing.T) {
+	n := groupNode(t, "")
+	n.must(n.apply(butane+oneFile("/etc/fstab", "tmpfs /dev/shm tmpfs noexec\n"), 0))
+	assert.Contains(t, n.log.String(), "the options for /dev/shm are ignored")
+	assert.NotContains(t, n.commands.String(), "dev-shm.mount")
+}
+
+func TestDiffNamesWhatWaitsForABoot(t *testing.T) {
+	n := groupNode(t, "")
+	_, err := n.Diff(t.Context(), Document{Name: "f", Text: []byte(butane + oneFile("/etc/systemd/system-generators/own", "#!/bin/sh"))})
+	n.must(err)
+	assert.Contains(t, n.log.String(), "only at the next boot")
+}
+
+func TestTheFileOfAnInstanceRestartsNoOther(t *testing.T) {
+	const settings = "ExecStart=/usr/bin/sync\nEnvironmentFile=/etc/a/%i.env\nEnvironmentFile=/etc/a/all.env"
+	for file, restarted := range map[string]string{"/etc/a/x.env": "a@x.service\n", "/etc/a/all.env": "a@x.service a@y.service\n"} {
+		n := groupNode(t, "")
+		n.must(n.setGroups("web", readerConfig(file, "one", "a@.service", settings)))
+		n.runs("a@x.service", "a@y.service")
+		n.must(n.setGroups("web", readerConfig(file, "two", "a@.service", settings)))
+		n.ran("try-restart -- " + restarted)
+	}
 }
 
 func TestWhichVolumesMayHaveData(t *testing.T) {

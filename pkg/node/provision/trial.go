@@ -235,7 +235,7 @@ func (n *Node) revertGroups(reason string) ([]change.Change, error) {
 	if err := sw.finish(); err != nil {
 		n.logf("warning: %v", err)
 	}
-	n.revertProjects(state, changedProjects(undone))
+	n.revertProjects(state, changedProjects(undone), sw.left)
 	if err := log.Commit(); err != nil {
 		return undone, err // the timer stays, and tries again
 	}

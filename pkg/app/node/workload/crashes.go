@@ -31,9 +31,9 @@ type journalEntry struct {
 	Microseconds int64  `json:"__REALTIME_TIMESTAMP,string"`
 }
 
-// crashesIn returns the failures after which systemd has restarted a unit by itself. So it leaves out
+// crashesIn returns the failures after which systemd has restarted a unit by itself, or waits to do so. So it leaves out
 // a run that has ended without a fault, and one that was stopped or restarted through systemd.
-func crashesIn(journal io.Reader) (crashes []journalEntry, err error) {
+func crashesIn(journal io.Reader, units []unit) (crashes []journalEntry, err error) {
 	failures := map[string]journalEntry{} // by invocation
 	for decoder := json.NewDecoder(journal); decoder.More(); {
 		var e journalEntry
@@ -48,11 +48,18 @@ func crashesIn(journal io.Reader) (crashes []journalEntry, err error) {
 			crashes = append(crashes, failure)
 		}
 	}
+	for _, u := range units { // systemd logs a restart only after RestartSec=, which may be longer than the soak
+		if failure, hasFailed := failures[u.invocation]; hasFailed && u.restarting() {
+			crashes = append(crashes, failure)
+		}
+	}
 	return crashes, nil
 }
 
 // crashedUnits returns a finding for each of the units that has crashed since a soak began.
 func (n Node) crashedUnits(ctx context.Context, s Soak, units []unit) (all []finding.Finding, err error) {
+	// The journal may lag behind the units' states. If this fails, the query still has all but the last moment.
+	_ = exec.CommandContext(ctx, "journalctl", "--sync").Run()
 	cmd := exec.CommandContext(ctx, "journalctl", "--quiet", "--output=json", "--since=@"+unixTime(s.Since), "_PID=1", "MESSAGE_ID="+messageFailed, "MESSAGE_ID="+messageRestart)
 	for _, u := range units {
 		cmd.Args = append(cmd.Args, "UNIT="+u.name)
@@ -61,7 +68,7 @@ func (n Node) crashedUnits(ctx context.Context, s Soak, units []unit) (all []fin
 	if err != nil {
 		return nil, fmt.Errorf("cannot read the journal: %w", err)
 	}
-	crashes, err := crashesIn(bytes.NewReader(journal))
+	crashes, err := crashesIn(bytes.NewReader(journal), units)
 	if err != nil {
 		return nil, fmt.Errorf("cannot read the journal: %w", err)
 	}

@@ -35,7 +35,7 @@ type Soak struct {
 	Since   time.Time         `json:"since"`
 	Units   []string          `json:"units,omitempty"` // names and patterns
 	Crashes []finding.Finding `json:"crashes,omitempty"`
-	// Runs has the invocation IDs of the units at the last look.
+	// Runs has the invocation IDs and states of the units at the last look.
 	Runs string `json:"runs,omitempty"`
 }
 
@@ -98,7 +98,7 @@ func (n Node) Crashes(ctx context.Context, s Soak) ([]finding.Finding, error) {
 	units = slices.DeleteFunc(units, func(u unit) bool { return !strings.HasSuffix(u.name, ".service") })
 	var runs string
 	for _, u := range units {
-		runs += u.invocation
+		runs += u.invocation + u.sub
 	}
 	hasNewRuns := runs != s.Runs
 	if hasNewRuns {

@@ -24,6 +24,7 @@ func TestOnlyACrashOfAChangedUnitFailsASoak(t *testing.T) {
 
 	var journal string
 	var runs int
+	state := "running"
 	// after returns the crashes once a run of a unit has ended with these messages.
 	after := func(unit string, messages ...string) (causes []string) {
 		runs++
@@ -31,7 +32,7 @@ func TestOnlyACrashOfAChangedUnitFailsASoak(t *testing.T) {
 			journal += fmt.Sprintf(`{"MESSAGE_ID": %q, "UNIT": %q, "INVOCATION_ID": "%d", "UNIT_RESULT": "signal", "__REALTIME_TIMESTAMP": "1"}`, message, unit, runs)
 		}
 		write("/bin/journalctl", "#!/bin/sh\necho '"+journal+"'\n")
-		write("/bin/systemctl", fmt.Sprintf("#!/bin/sh\necho 'Id=a.service\nInvocationID=%d'\n", runs+1))
+		write("/bin/systemctl", fmt.Sprintf("#!/bin/sh\necho 'Id=a.service\nInvocationID=%d\nSubState=%s'\n", runs+1, state))
 		crashes, err := n.Crashes(t.Context(), n.Soaks()[0])
 		require.NoError(t, err)
 		for _, f := range crashes {
@@ -49,6 +50,9 @@ func TestOnlyACrashOfAChangedUnitFailsASoak(t *testing.T) {
 
 	require.NoError(t, n.BeginSoak("turn", "web", "next", time.Now()))
 	require.Empty(t, after("a.service"), "the next revision begins anew")
+	journal = fmt.Sprintf(`{"MESSAGE_ID": %q, "UNIT": "a.service", "INVOCATION_ID": "%d", "UNIT_RESULT": "signal", "__REALTIME_TIMESTAMP": "1"}`, messageFailed, runs+1)
+	runs, state = runs-1, "auto-restart"
+	require.Equal(t, want, after("a.service"), "it waits for a long RestartSec=")
 	require.NoError(t, n.EndSoak("web"))
 	require.Empty(t, n.Soaks())
 }

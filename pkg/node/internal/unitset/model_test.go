@@ -39,6 +39,10 @@ func (c config) mutate(random *rand.Rand) config {
 		case 1, 2:
 			next[name] = spec{random.IntN(3), random.IntN(3) > 0, random.IntN(2) > 0, other(), other(), other()}
 		}
+		if _, hasService := next["s.service"]; name == "s.service" && !hasService { // the model would start them without it
+			delete(next, "one.socket")
+			delete(next, "two.socket")
+		}
 		s, exists := next[name]
 		if _, isThere := next[s.requires]; exists && !isThere {
 			s.requires = ""

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"fmt"
 	"maps"
+	"path"
 	"slices"
 	"strings"
 
@@ -57,7 +58,8 @@ func (s *Set) objects() (objects []Object) {
 			continue
 		}
 		for _, args := range u.commands() {
-			if len(args) > 2 && (args[0] == Volume || args[0] == Network) && args[1] == "create" {
+			// What a command of the user creates in another kind of file is the user's to delete.
+			if len(args) > 2 && "."+args[0] == path.Ext(u.Files[0]) && (args[0] == Volume || args[0] == Network) && args[1] == "create" {
 				last := len(args) - 1
 				objects = append(objects, Object{Kind: args[0], Name: args[last], Service: name, Args: args[2:last]})
 			}
@@ -87,11 +89,6 @@ func (o Object) assignments(option string) map[string]string {
 		all[key] = value
 	}
 	return all
-}
-
-// IsDisposable reports whether deleting the object deletes no data. A volume with a device has its files there.
-func (o Object) IsDisposable() bool {
-	return o.Kind == Network || o.assignments("--opt")["device"] != ""
 }
 
 // IsOutdated reports whether the engine has the object with other settings. A new file adopts one that does not contradict it.

@@ -46,3 +46,8 @@ func TestWhichObjectsAreCreatedAgain(t *testing.T) {
 		})
 	}
 }
+
+func TestWhatAContainersOwnCommandCreatesIsNoObject(t *testing.T) {
+	own := files{"q/a.container": container + "|[Service]|ExecStartPre=-/usr/bin/podman network create -d macvlan lan"}
+	assert.Empty(t, ChangedObjects(load(nil, nil), load(nil, own)))
+}

@@ -11,8 +11,6 @@ import (
 	"slices"
 	"strings"
 
-	systemd "github.com/coreos/go-systemd/v22/unit"
-
 	"github.com/corebox-os/corebox/pkg/box/quadlet"
 	"github.com/corebox-os/corebox/pkg/node/change"
 )
@@ -64,7 +62,7 @@ func loadFrom(d disk, changes []change.Change) *Set {
 		s.readDir(dir)
 	}
 	s.generateQuadlets()
-	s.generateMounts()
+	s.generateFstab()
 	s.readDir("/usr/local/lib/systemd/system")
 	s.readDir(imageDir)
 	s.readLocks()
@@ -149,28 +147,6 @@ func (s *Set) generateQuadlets() {
 			} else {
 				s.addAlias(name, service.Name)
 			}
-		}
-	}
-}
-
-// generateMounts follows systemd-fstab-generator(8) as far as mounts go.
-func (s *Set) generateMounts() {
-	const fstab = "/etc/fstab"
-	text, _ := s.tree.ReadFile(fstab) // most nodes have none
-	for line := range strings.Lines(string(text)) {
-		fields := append(strings.Fields(line), "auto", "defaults")
-		if len(fields) < 4 || strings.HasPrefix(fields[0], "#") || !path.IsAbs(fields[1]) || fields[2] == "swap" {
-			continue
-		}
-		what, where, kind, options := fields[0], s.tree.resolve(strings.ReplaceAll(fields[1], `\040`, " ")), fields[2], fields[3]
-		stem := systemd.UnitNamePathEscape(where)
-		s.addFragment(stem+".mount", fragment{"[Mount]\nWhat=" + what + "\nWhere=" + where + "\nType=" + kind + "\nOptions=" + options, []string{fstab}, true})
-		switch list := strings.Split(options, ","); {
-		case slices.Contains(list, "x-systemd.automount"):
-			s.addFragment(stem+".automount", fragment{"[Automount]\nWhere=" + where, []string{fstab}, true})
-			s.addLink("local-fs.target.wants", stem+".automount", link{file: fstab})
-		case !slices.Contains(list, "noauto"):
-			s.addLink("local-fs.target.wants", stem+".mount", link{file: fstab})
 		}
 	}
 }

@@ -68,6 +68,7 @@ func Switch(t Transition) Steps {
 	}
 	for _, name := range s.names {
 		s.rebind(name)
+		s.checkCover(name)
 	}
 	return s.steps()
 }
@@ -167,7 +168,7 @@ func (s *switcher) findGone() {
 	}
 	inUse := closure(staying, s.After.pulls)
 	for _, name := range s.names {
-		isGone := s.After.Unit(name) == nil || s.isAbandoned(name) && !inUse[name]
+		isGone := s.After.Unit(name) == nil || s.losesService(name, s.Before, s.After) || s.isAbandoned(name) && !inUse[name]
 		switch {
 		case !isGone:
 		case s.isNeeded(name) && !s.isJob(name) && s.States[name].runs():
@@ -181,6 +182,13 @@ func (s *switcher) findGone() {
 			s.haltDependents(name)
 		}
 	}
+}
+
+// losesService reports whether a socket, a timer or a path has the unit that it starts in one set, and not in the other.
+// systemd refuses to start it without that unit.
+func (s *switcher) losesService(name string, from, to *Set) bool {
+	u := s.unit(name)
+	return u.triggers != "" && !u.acceptsConnections() && from.Unit(u.triggers) != nil && to.Unit(u.triggers) == nil
 }
 
 // isAbandoned reports whether what has started a unit no longer does.
@@ -239,8 +247,12 @@ func (s *switcher) renew(name string) {
 	case isMount && (before == nil || !differ(before, after)):
 	case isMount && mayRemount(before, after):
 		s.reloaded[name] = true
+	case isMount && s.States[name].runs() && s.obstacle(name) != "" && s.Before.device(name) != s.After.device(name):
+		s.refusals = append(s.refusals, fmt.Sprintf("%s cannot get another device, because %s; stop the services that use it, and unmount it first", name, s.obstacle(name)))
 	case !s.mayStop(name):
-	case isMount, after.is(".socket") && !after.acceptsConnections(), s.needsOldFiles(name), s.restartGoesTooFar(name), s.awaitsNewUnit(name):
+	case isMount, after.is(".socket") && !after.acceptsConnections():
+		s.halt(name)
+	case s.needsOldFiles(name), s.restartGoesTooFar(name), s.awaitsNewUnit(name), s.mayHandOver(name):
 		s.halt(name)
 	default:
 		s.restarted[name] = true
@@ -282,6 +294,29 @@ func (s *switcher) awaitsNewUnit(name string) bool {
 	return !u.IsOS && slices.ContainsFunc(s.names, func(other string) bool {
 		return s.wanted[other] && !s.wasWanted[other] && !s.unit(other).IsOS && s.comesAfter(name, other) && !slices.Contains(u.pulls, other)
 	})
+}
+
+// mayHandOver reports whether another changed unit might take a port or a name that a service has now. systemd runs their
+// jobs side by side, so the other would find it in use.
+func (s *switcher) mayHandOver(name string) bool {
+	listens := func(u *Unit) bool { return u != nil && !u.IsOS && u.is(".service", ".socket") && !u.isOneshot() }
+	return s.States[name].runs() && listens(s.Before.Unit(name)) && slices.ContainsFunc(s.names, func(other string) bool {
+		willRun := (s.wanted[other] || s.States[other].runs()) && !s.isJob(other)
+		return templateOf(other) != templateOf(name) && listens(s.After.Unit(other)) && willRun && s.isChanged(other)
+	})
+}
+
+// checkCover refuses to mount a disk over the data of a daemon of the OS that runs. It would go on writing to its hidden files.
+func (s *switcher) checkCover(name string) {
+	if !s.unit(name).is(".mount") || !isMountOfOS(name) || s.States[name].mayRun() || !s.starts(name) {
+		return
+	}
+	for _, dependent := range s.dependents[name] {
+		if u := s.unit(dependent); u.IsOS && u.is(".service") && !u.isOneshot() && s.States[dependent].runs() {
+			s.refusals = append(s.refusals, fmt.Sprintf("%s would hide the data of %s, which runs; stop that service first, and copy its data to the disk", name, dependent))
+			return
+		}
+	}
 }
 
 // rebind halts the service of a socket that starts or stops. A service keeps the sockets with which it was started, and
@@ -330,7 +365,7 @@ func (s *switcher) starts(name string) bool {
 		return true
 	case !s.wanted[name], s.isDisplaced(name, s.After, s.wanted):
 		return false
-	case s.isDisplaced(name, s.Before, s.wasWanted):
+	case s.isDisplaced(name, s.Before, s.wasWanted), s.losesService(name, s.After, s.Before):
 		return true
 	case u.IsOS:
 		return s.isSwitched(name) || s.halted[name] && state == Unknown || slices.Contains(s.Unfinished.Changed, name)

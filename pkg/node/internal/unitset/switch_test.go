@@ -103,6 +103,7 @@ func TestSwitch(t *testing.T) {
 	api := files{"api.socket": "[Socket]|ListenStream=2375|Service=docker.service", "sockets.target.wants/api.socket": symlink}
 	echo := files{"echo.socket": "[Socket]|ListenStream=7", "sockets.target.wants/echo.socket": symlink, "echo.service": daemon}
 	job := files{"job.timer": "[Timer]|OnCalendar=daily", "timers.target.wants/job.timer": symlink, "job.service": oneshot}
+	engineData := files{"/var/lib/docker": "->boxd", imageDir + "/boxd.service.d/a.conf": "[Unit]|WantsMountsFor=/var/lib/docker"}
 	disk := files{
 		"var-srv-data.mount": "[Mount]|What=/dev/vdb|Where=/var/srv/data", "local-fs.target.wants/var-srv-data.mount": symlink,
 		"q/db.container": container + "|Volume=/srv/data/db:/db" + enabled,
@@ -158,7 +159,7 @@ func TestSwitch(t *testing.T) {
 			want: "later: web stays as it is until the next boot, because it refuses a manual stop or start",
 		},
 		"the unit of the change":      {before: web, needed: "web.service", change: files{"web.service": ""}, want: "refused: it would stop web, without which it cannot finish"},
-		"a job that removes itself":   {before: job, working: "job.service", needed: "job.service", change: files{"job.service": ""}},
+		"a job that removes itself":   {before: job, working: "job.service", needed: "job.service", change: files{"job.service": ""}, want: "stop job.timer"},
 		"a login that outlives sshd":  {needed: "sshd.service", change: files{"sshd.service.d/a.conf": "[Service]|Nice=1"}, want: "restart sshd"},
 		"a running job":               {before: job, working: "job.service", change: files{"job.service": oneshot + "|Nice=1", "job.timer": "[Timer]|OnCalendar=weekly"}, want: "restart job.timer"},
 		"one of Type=simple":          {before: with(job, files{"job.service": daemon}), running: "job.service", change: files{"job.service": newDaemon}},
@@ -197,6 +198,34 @@ func TestSwitch(t *testing.T) {
 		"the engine's disk": {
 			before: files{"/etc/fstab": "/dev/vdb /var/lib/boxd ext4"}, change: files{"/etc/fstab": ""},
 			want: "later: var-lib-boxd.mount stays as it is until the next boot, because the OS uses it",
+		},
+		"another disk for the engine": {
+			before: files{"/etc/fstab": "/dev/vdb /var/lib/boxd ext4"}, change: files{"/etc/fstab": "/dev/vdc /var/lib/boxd ext4"},
+			want: "refused: var-lib-boxd.mount cannot get another device, because the OS uses it; stop the services that use it, and unmount it first",
+		},
+		"another name for its disk": {
+			before: files{"/etc/fstab": "/dev/vdb /var/lib/boxd ext4", "/dev/disk/by-label/a": "->../../vdb"}, change: files{"/etc/fstab": "LABEL=a /var/lib/boxd ext4"},
+			want: "later: var-lib-boxd.mount stays as it is until the next boot, because the OS uses it",
+		},
+		"a disk over an engine that runs": {
+			before: engineData, running: "boxd.service", change: files{"/etc/fstab": "/dev/vdb /var/lib/boxd ext4"},
+			want: "start var-lib-boxd.mount; refused: var-lib-boxd.mount would hide the data of boxd, which runs; stop that service first, and copy its data to the disk",
+		},
+		"a disk for an engine that does not":   {before: engineData, change: files{"/etc/fstab": "/dev/vdb /var/lib/boxd ext4"}, want: "start var-lib-boxd.mount"},
+		"swap that is removed":                 {before: files{"/etc/fstab": "/var/swap none swap sw"}, change: files{"/etc/fstab": "#"}, want: "stop var-swap.swap"},
+		"swap by its label":                    {change: files{"/etc/fstab": "LABEL=s none swap"}, want: `start dev-disk-by\x2dlabel-s.swap`},
+		"a line for /dev/shm":                  {change: files{"/etc/fstab": "tmpfs /dev/shm tmpfs noexec"}},
+		"a mount for a unit that does not run": {before: files{"a.service": daemon}, change: files{"/etc/fstab": "/dev/vdb /mnt/a ext4 x-systemd.wanted-by=a.service"}},
+		"a socket that loses its service":      {before: echo, change: files{"echo.service": "->/dev/null"}, want: "stop echo.socket; late echo.socket echo"},
+		"one that gets it back":                {before: with(echo, files{"echo.service": "->/dev/null"}), stopped: "echo.socket", change: files{"echo.service": daemon}, want: "late echo; first echo.socket"},
+		"a timer that loses its service":       {before: job, change: files{"job.service": ""}, want: "stop job.timer; late job.timer job"},
+		"a port that a new unit takes over": {
+			before: web, change: files{"web.service": newDaemon, "proxy.service": daemon, atBoot + "proxy.service": symlink}, want: "stop web; start proxy web",
+		},
+		"two units that swap their ports": {
+			before: files{"q/a.container": container + "|PublishPort=1:1" + enabled, "q/b.container": container + "|PublishPort=2:1" + enabled},
+			change: files{"q/a.container": container + "|PublishPort=2:1" + enabled, "q/b.container": container + "|PublishPort=1:1" + enabled},
+			want:   "stop b a; start a b",
 		},
 		"a new tag":            {before: files{"q/a.container": container + enabled}, change: files{"q/a.container": "[Container]|Image=app:2" + enabled}, want: "restart a"},
 		"a container's name":   {before: files{"q/a.container": container + enabled}, change: files{"q/a.container.d/n.conf": "[Container]|ContainerName=b"}, want: "stop a; start a"},
@@ -251,7 +280,7 @@ func show(states map[string]State, patterns []string) map[string]State {
 	shown := map[string]State{}
 	for _, pattern := range patterns {
 		for name, state := range states {
-			if matches, _ := path.Match(pattern, name); matches && !isTemplate(name) {
+			if matches, _ := path.Match(pattern, name); (matches || pattern == name) && !isTemplate(name) {
 				shown[name] = state
 			}
 		}

@@ -5,6 +5,7 @@ import (
 	"maps"
 	"path"
 	"slices"
+	"strings"
 
 	"github.com/corebox-os/corebox/pkg/node/change"
 )
@@ -52,6 +53,11 @@ func (t Transition) unit(name string) *Unit { return cmp.Or(t.After.Unit(name), 
 // names returns those of both sets, and the instances that systemd has.
 func (t Transition) names() []string {
 	names := slices.Concat(t.Before.Names(), t.After.Names(), slices.Collect(maps.Keys(t.States)), t.Unfinished.Changed, t.Unfinished.Ran)
+	for _, r := range t.Readers {
+		if !strings.Contains(r.Unit, "*") { // an instance that was started by hand
+			names = append(names, r.Unit)
+		}
+	}
 	names = slices.DeleteFunc(names, func(name string) bool { return t.unit(name) == nil })
 	return slices.Compact(slices.Sorted(slices.Values(names)))
 }

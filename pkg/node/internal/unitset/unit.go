@@ -262,6 +262,15 @@ func differ(before, after *Unit) bool {
 	return hasOtherMounts || before.Text != after.Text && differIn(before, after, counts)
 }
 
+// device returns what a mount unit mounts, by whichever of its links the unit names it.
+func (s *Set) device(name string) string {
+	what := devicePath(s.Unit(name).settings.Last("Mount", "What"))
+	if !path.IsAbs(what) {
+		return what
+	}
+	return s.tree.resolve(what)
+}
+
 // mayRemount reports whether a remount turns one mount into the other. It cannot change every option, and keeps one that is dropped.
 func mayRemount(before, after *Unit) bool {
 	isMore := func(s systemdconf.Setting) bool { return s.Section == "Mount" && s.Key != "Options" }

@@ -1,0 +1,91 @@
+//go:build !client
+
+package provision
+
+import (
+	"encoding/json"
+	"errors"
+	"os"
+	"path"
+	"path/filepath"
+	"slices"
+	"strings"
+	"sync"
+
+	"github.com/corebox-os/corebox/pkg/box/quadlet"
+	"github.com/corebox-os/corebox/pkg/node/change"
+	"github.com/corebox-os/corebox/pkg/node/plan"
+)
+
+// This file concerns the units that still run although somebody has deleted or broken their files.
+
+// addLostUnits adds those that the changes remove to the units before the switch.
+func (sw *unitSwitch) addLostUnits() {
+	n := sw.node
+	layers, err := n.layers()
+	next, nextErr := n.layersAfter(sw.changes)
+	if err != nil || nextErr != nil { // the plan, or the undo, reports a damaged record
+		return
+	}
+	usable := sync.OnceValue(func() plan.UnitsByFile { return plan.ReadUnitsByFile(os.DirFS(n.Root)) })
+	standIns := plan.StandIns(n.tree(), layers, next, usable)
+	for i, c := range standIns {
+		if path.Ext(c.Path) == ".socket" && c.New.Kind == change.File {
+			standIns[i].New = change.NewFile(0o644, "[Socket]\nService="+n.holderOf(path.Base(c.Path)))
+		}
+	}
+	if len(standIns) > 0 {
+		sw.Before, sw.mayLeaveOrphans = sw.Before.With(standIns), true
+	}
+}
+
+func (n *Node) layersAfter(changes []change.Change) ([]plan.Layer, error) {
+	files := n.after(changes)
+	ownFile, ownErr := files.Lookup(appliedFile)
+	groupFile, groupErr := files.Lookup(groupsFile)
+	if err := errors.Join(ownErr, groupErr); err != nil {
+		return nil, err
+	}
+	var own applied
+	if ownFile.Kind != change.Absent {
+		ownErr = json.Unmarshal(ownFile.Data, &own)
+	}
+	groups, groupErr := parseGroups(groupFile)
+	return append(groups.layers(), plan.Layer{Record: own.Record}), errors.Join(ownErr, groupErr)
+}
+
+// holderOf returns the service that was started with a socket, or "". systemd forgets that when it reloads without the
+// socket's file, but it has told the service the names of its sockets (sd_listen_fds(3)).
+func (n *Node) holderOf(socket string) string {
+	processes, _ := filepath.Glob(n.path("/proc/[0-9]*")) // the pattern is valid
+	for _, dir := range processes {
+		environment, _ := os.ReadFile(dir + "/environ") // it may have ended
+		for variable := range strings.SplitSeq(string(environment), "\x00") {
+			if names, found := strings.CutPrefix(variable, "LISTEN_FDNAMES="); found && slices.Contains(strings.Split(names, ":"), socket) {
+				return serviceOf(dir)
+			}
+		}
+	}
+	return ""
+}
+
+// removeOrphans removes the containers of the removed Quadlet services whose stop commands may not have run.
+func (sw *unitSwitch) removeOrphans(s *script) {
+	if !sw.mayLeaveOrphans || sw.node.Output == nil {
+		return
+	}
+	for _, name := range sw.steps.Gone {
+		if u := sw.Before.Unit(name); u == nil || !u.IsGenerated || path.Ext(u.Files[0]) != ".container" {
+			continue
+		}
+		text, err := sw.node.askEngine("ps", "--all", "--quiet", "--filter=label="+quadlet.UnitLabel+"="+name)
+		if err != nil { // the change may remove the engine too
+			sw.node.logf("warning: cannot tell whether %s has left its container: %v", name, err)
+			continue
+		}
+		for id := range strings.FieldsSeq(text) {
+			s.run(engineCommand("stop", id)...)
+			s.run(engineCommand("rm", "--force", id)...)
+		}
+	}
+}
