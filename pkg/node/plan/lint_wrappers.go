@@ -76,7 +76,10 @@ func (w wrapper) command(args []string) []string {
 		word := args[0]
 		name, _, assigns := strings.Cut(word, "=")
 		takesValue := slices.Contains(strings.Fields(w.options), name)
+		splitsNext := (word == "-S" || word == "--split-string") && slices.Contains(strings.Fields(w.switches), word)
 		switch {
+		case splitsNext && len(args) > 1 && !strings.ContainsAny(args[1], `"'\`):
+			args = slices.Concat(args[:1], strings.Fields(args[1]), args[2:])
 		case takesValue && !assigns && len(args) > 1:
 			args = args[1:]
 		case takesValue, word == "--", slices.Contains(strings.Fields(w.switches), word):

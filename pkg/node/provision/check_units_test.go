@@ -25,6 +25,7 @@ func TestProgramsThatOthersRun(t *testing.T) {
 	expectWarnings(t, []verdict{
 		{service("ExecStart=/usr/bin/env nft -f /etc/rules.nft"), "no program nft"},
 		{service("ExecStart=env -i -u A B=c timeout -k 5 60 nice -n 3 flock -n /run/a rsync a b"), "no program rsync"},
+		{service(`ExecStart=/usr/bin/env -S "rsync -a" a b`), "no program rsync"},
 		{service("ExecStart=/usr/bin/env docker swarm init"), "no Swarm mode"},
 		{service(`ExecStart=/usr/bin/env bash -ec "timeout 5 rsync a b"`), "no program rsync"},
 		{fileWith("/opt/bin/a", "mode: 0755", "#!/bin/sh\nenv A=b rsync a b"), "no program rsync"},

@@ -12,6 +12,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/corebox-os/corebox/pkg/box/hostpath"
 	"github.com/corebox-os/corebox/pkg/box/quadlet"
 	"github.com/corebox-os/corebox/pkg/node/internal/unitset"
 )
@@ -92,7 +93,7 @@ func (n *Node) mayHaveData(volume inspected, countsDevice bool) bool {
 	case !countsDevice, volume.Options["type"] == "tmpfs":
 		return false
 	case slices.Contains(options, "bind"), slices.Contains(options, "rbind"):
-		return n.mayHaveFiles(device)
+		return n.mayHaveFiles(device) || n.mayHaveFiles(hostpath.TopLevel+device) // where the engine has a path such as /data
 	}
 	return true
 }

@@ -252,6 +252,7 @@ func TestWhichVolumesMayHaveData(t *testing.T) {
 	n := &testNode{t: t}
 	n.Root = t.TempDir()
 	n.write("/full/file", "")
+	n.write("/var/toplevel/data/file", "")
 	n.must(os.Mkdir(n.path("/empty"), 0o755))
 	for _, c := range []struct {
 		mountpoint, kind, options, device string
@@ -262,6 +263,7 @@ func TestWhichVolumesMayHaveData(t *testing.T) {
 		{mountpoint: "/empty"},
 		{mountpoint: "/absent"},
 		{options: "ro,bind", device: "/full", want: true},
+		{options: "bind", device: "/data", want: true},
 		{options: "bind", device: "/empty"},
 		{options: "rbind", device: "/empty"},
 		{kind: "tmpfs", device: "tmpfs"},
