@@ -10,7 +10,7 @@ import (
 	"github.com/corebox-os/corebox/pkg/node/change"
 )
 
-// StandIns returns a change for each file of a unit that the layers give up, and that somebody has deleted or broken by hand.
+// StandIns returns a change for each file of a unit that the layers give up, and that somebody has deleted, broken or masked by hand.
 // Its unit may still run. The change writes just enough for a switch to know that unit, and is never made.
 // usable has the files that define units now.
 func StandIns(system System, before, after []Layer, usable func() UnitsByFile) (standIns []change.Change) {
@@ -20,14 +20,13 @@ func StandIns(system System, before, after []Layer, usable func() UnitsByFile) (
 			if stays || !definesUnits(name) {
 				continue
 			}
-			written := l.Record.Written[name]
 			e, err := system.Lookup(name)
 			isQuadlet := slices.Contains(quadlet.Extensions, path.Ext(name))
-			isBroken := isQuadlet && e.Kind == change.File && e.Fingerprint() != written && usable()[name] == nil
+			isBroken := isQuadlet && e.Kind == change.File && usable()[name] == nil
 			if err != nil || e.Kind != change.Absent && !isBroken {
 				continue
 			}
-			if next := standIn(name, written); next.Kind != change.Absent {
+			if next := standIn(name, l.Record.Written[name]); next.Kind != change.Absent {
 				standIns = append(standIns, change.Change{Path: name, New: next})
 			}
 		}

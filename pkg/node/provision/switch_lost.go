@@ -14,6 +14,7 @@ import (
 
 	"github.com/corebox-os/corebox/pkg/box/quadlet"
 	"github.com/corebox-os/corebox/pkg/node/change"
+	"github.com/corebox-os/corebox/pkg/node/internal/unitset"
 	"github.com/corebox-os/corebox/pkg/node/plan"
 )
 
@@ -69,23 +70,33 @@ func (n *Node) holderOf(socket string) string {
 	return ""
 }
 
-// removeOrphans removes the containers of the removed Quadlet services whose stop commands may not have run.
+// removeOrphans removes the containers of Quadlet services whose stop commands may not have run. It comes AFTER systemd's reload.
 func (sw *unitSwitch) removeOrphans(s *script) {
-	if !sw.mayLeaveOrphans || sw.node.Output == nil {
+	if !sw.mayLeaveOrphans || !sw.mayAskEngine() {
 		return
 	}
-	for _, name := range sw.steps.Gone {
-		if u := sw.Before.Unit(name); u == nil || !u.IsGenerated || path.Ext(u.Files[0]) != ".container" {
-			continue
-		}
-		text, err := sw.node.askEngine("ps", "--all", "--quiet", "--filter=label="+quadlet.UnitLabel+"="+name)
-		if err != nil { // the change may remove the engine too
-			sw.node.logf("warning: cannot tell whether %s has left its container: %v", name, err)
-			continue
-		}
-		for id := range strings.FieldsSeq(text) {
+	text, err := sw.node.askEngine("ps", "--all", "--filter=label="+quadlet.UnitLabel, `--format={{.ID}} {{.Label "`+quadlet.UnitLabel+`"}}`)
+	if err != nil { // the change may remove the engine too
+		sw.node.logf("warning: cannot tell whether a removed unit has left its container: %v", err)
+		return
+	}
+	for line := range strings.Lines(text) {
+		id, name, _ := strings.Cut(strings.TrimSpace(line), " ")
+		if unitset.IsName(name) && sw.isOrphaned(name) {
+			s.stop([]string{name})
 			s.run(engineCommand("stop", id)...)
 			s.run(engineCommand("rm", "--force", id)...)
+			s.resetFailed([]string{name})
 		}
 	}
+}
+
+// isOrphaned reports whether a service is gone, or runs without a file. A stand-in knows no ServiceName=, and a mask hides it.
+// The label alone proves nothing, because a copy of the container has it too.
+func (sw *unitSwitch) isOrphaned(service string) bool {
+	if slices.Contains(sw.steps.Gone, service) {
+		return true
+	}
+	units, _ := sw.node.units([]string{service}) // in doubt, the container stays
+	return len(units) == 1 && units[0].mayRun() && (units[0].load == "not-found" || units[0].load == "masked")
 }

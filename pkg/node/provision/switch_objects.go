@@ -24,11 +24,15 @@ type foundObject struct {
 	object unitset.Object
 }
 
+// mayAskEngine is false for an engine that has never run. A request would start it, perhaps just before its disk is mounted.
+func (sw *unitSwitch) mayAskEngine() bool {
+	hasRun := sw.node.exists("/var/lib/docker") || sw.node.mayHaveFiles("/var/lib/boxd")
+	return sw.node.Output != nil && sw.Before.Unit("boxd.service") != nil && hasRun
+}
+
 // findOutdated returns the objects that the engine has with other settings, and notes their services as Recreated.
 func (sw *unitSwitch) findOutdated() (outdated []foundObject, failed error) {
-	// A request would start an engine that has never run, perhaps just before its disk is mounted.
-	hasRun := sw.node.exists("/var/lib/docker") || sw.node.mayHaveFiles("/var/lib/boxd")
-	if sw.node.Output == nil || sw.Before.Unit("boxd.service") == nil || !hasRun {
+	if !sw.mayAskEngine() {
 		return nil, nil
 	}
 	for _, o := range unitset.ChangedObjects(sw.Before, sw.After) {

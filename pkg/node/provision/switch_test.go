@@ -184,13 +184,14 @@ systemd: {units: [
   {name: a.service, enabled: true, contents: "[Service]\nExecStart=/usr/bin/sync\n[Install]\nWantedBy=multi-user.target"},
   {name: api.socket, enabled: true, contents: "[Socket]\nListenStream=2375\nService=docker.service\n[Install]\nWantedBy=sockets.target"}]}
 `
-	const removesContainer = "box rm --force label=PODMAN_SYSTEMD_UNIT=c.service"
+	const removesContainer = "box rm --force of-c"
 	for _, c := range []struct{ file, text, stops, runs string }{
 		{file: units + "a.service", stops: "a.service"},
 		{file: units + "api.socket", stops: "api.socket .*boxd.service"},
 		{file: quadlets + "c.container", stops: "c.service", runs: removesContainer},
 		{file: quadlets + "c.container", text: "[Container]\nTypo=1", stops: "c.service", runs: removesContainer},
 		{file: quadlets + "n.network", stops: "c.service", runs: removesContainer},
+		{file: quadlets + "d.container", stops: "renamed.service", runs: "box rm --force of-renamed"},
 		{file: quadlets + "v.volume", stops: "c.service"},
 		{file: quadlets + "i.image", stops: "c.service"},
 		{file: quadlets + "b.build", stops: "d.service"},
@@ -204,12 +205,18 @@ systemd: {units: [
 				n.write(c.file, c.text)
 			}
 			n.write("/proc/7/environ", "A=b\x00LISTEN_FDNAMES=boxd.socket:api.socket\x00")
+			n.write("/var/lib/boxd/box.db", "")
 			n.write("/proc/7/cgroup", "0::/system.slice/boxd.service/engine\n")
 			n.runs("a.service", "c.service", "d.service", "api.socket", "boxd.service")
 			show := n.Output
 			n.Output = func(command ...string) (string, error) {
-				if filter, found := strings.CutPrefix(command[len(command)-1], "--filter="); found {
-					return filter, nil // as the container's ID
+				switch last := command[len(command)-1]; {
+				case slices.Contains(command, "ps"):
+					return "of-c c.service\nof-renamed renamed.service\na-copy elsewhere.service\n", nil
+				case last == "renamed.service":
+					return "Id=renamed.service\nLoadState=not-found\nActiveState=active", nil
+				case last == "elsewhere.service":
+					return "Id=elsewhere.service\nLoadState=not-found\nActiveState=inactive", nil
 				}
 				return show(command...)
 			}
@@ -218,6 +225,7 @@ systemd: {units: [
 			assert.NotContains(t, n.commands.String(), "stop --", "another group's change does not concern it")
 			n.must(n.setGroups("web", ""))
 			assert.Regexp(t, "stop -- .*"+c.stops, n.commands.String())
+			assert.NotContains(t, n.commands.String(), "a-copy")
 			n.ran(c.runs)
 		})
 	}
