@@ -80,5 +80,14 @@ volumes: {data: {}}`
 		query(deleteDuplicate)
 	})
 	o.Step("a transaction", func() { mustRebuild("deploy", "--pull", "--yes") })
-	o.Step("a restore of the files that the earlier image has written", func() { mustRebuild("restore", "--data-only", "--yes") })
+	o.Step("a restore of what the earlier image has written", func() {
+		require.Contains(o.T, o.appctl(w.dir, "restore", "--data-only", "--yes"), "from its dump")
+		require.Equal(o.T, "0\n", query(missed))
+	})
+	o.Step("a restore of files whose indexes were never rebuilt", func() {
+		query("UPDATE pg_database SET datcollversion = '153.14' WHERE datname = 'app'")
+		o.appctl(w.dir, "backup")
+		require.Contains(o.T, o.appctl(w.dir, "restore", "--yes"), "from its files")
+		require.Equal(o.T, "0\n", query(missed), "with no warning of a mismatch")
+	})
 }
