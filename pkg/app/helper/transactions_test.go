@@ -24,7 +24,7 @@ services:
 	n.WriteFile("/shop/migrations/1", ":")
 	n.WriteFile("/shop/migrations/2", ":")
 	n.says(set + "; " + v.setting())
-	n.inside("app", "echo paid >/data/rows; echo in no mount >/notes")
+	n.inside("app", "echo paid >/data/rows; echo in no mount >/notes.db")
 	return n, func(script string) string {
 		n.WriteFile("/shop/migrations/2", script)
 		return set
@@ -37,12 +37,13 @@ func TestAFailedMigrationGoesBackWithItsDataAndItsFiles(t *testing.T) {
 	broken := upgrade("echo half >/data/rows; echo no such column; cat /data/column")
 	n.refuses(broken, "app | no such column", "the old version is back with its data", "appctl leftovers")
 	require.Equal(t, "paid\n:", n.inside("app", "cat /data/rows /migrations/2"))
-	require.Equal(t, "in no mount", n.inside("app", "cat /notes"))
+	require.Equal(t, "in no mount", n.inside("app", "cat /notes.db"))
 	n.says("cat boxd/volumes/*/_data.*.rejected/rows", "half")
 
 	t.Log("the same files are delivered again")
 	n.inside("app", "echo there >/data/column")
-	n.says(broken)
+	n.says(broken, "its old container had in no mount")
+	n.says("cat "+n.Root.Path("/var/lib/corebox/compose/shop/strays")+"/app.*/notes.db", "in no mount")
 	require.Equal(t, "half", n.inside("app", "cat /data/rows"))
 	n.says("appctl exec -p shop worker cat /version")
 

@@ -100,16 +100,11 @@ func (e *Engine) Restart(ctx context.Context, c *state.Container) error {
 	return err
 }
 
-// saveFiles takes from a container what must outlast it.
-func (e *Engine) saveFiles(ctx context.Context, c *state.Container) error {
+func (e *Engine) Remove(ctx context.Context, c *state.Container) error {
 	if err := e.SettleJournals(ctx, c); err != nil {
 		return err
 	}
-	return e.keepStrays(ctx, c, inventory.StraysOf(c, e.nextTargets(c.Service)))
-}
-
-func (e *Engine) Remove(ctx context.Context, c *state.Container) error {
-	if err := e.saveFiles(ctx, c); err != nil {
+	if _, err := e.keepStrays(ctx, c, inventory.StraysOf(c, e.nextTargets(c.Service))); err != nil {
 		return err
 	}
 	_, err := e.Engine.ContainerRemove(ctx, c.ID, client.ContainerRemoveOptions{Force: true})

@@ -15,11 +15,7 @@ import (
 
 // This file keeps the containers that a transaction has replaced, until it ends.
 
-// Retire takes care of the container's files as Remove does, because they are judged by the data that the container has left.
 func (e *Engine) Retire(ctx context.Context, c *state.Container) error {
-	if err := e.saveFiles(ctx, c); err != nil {
-		return err
-	}
 	_, err := e.Call(ctx, http.MethodPost, "/containers/"+c.ID+"/retire")
 	return err
 }

@@ -11,27 +11,30 @@ import (
 	"github.com/corebox-os/corebox/pkg/app/helper/internal/reconcile/state"
 )
 
-func (e *Engine) KeepFiles(ctx context.Context, c *state.Container) error {
-	return e.keepStrays(ctx, c, inventory.AllStraysOf(c))
+func (e *Engine) KeepFiles(ctx context.Context, c *state.Container) (dir string, err error) {
+	if err := e.SettleJournals(ctx, c); err != nil {
+		return "", err
+	}
+	return e.keepStrays(ctx, c, inventory.StraysOf(c, e.nextTargets(c.Service)).WithData())
 }
 
-// keepStrays makes a leftover of the files that a stopped container has, and that were meant for a volume.
-func (e *Engine) keepStrays(ctx context.Context, c *state.Container, strays inventory.Strays) error {
+// keepStrays makes a leftover of the files that a stopped container has, and that were meant for a volume. It returns their directory, or "".
+func (e *Engine) keepStrays(ctx context.Context, c *state.Container, strays inventory.Strays) (dir string, err error) {
 	if !strays.MayExist() {
-		return nil
+		return "", nil
 	}
 	found, err := e.Engine.ContainerInspect(ctx, c.ID, client.ContainerInspectOptions{})
 	if err != nil {
-		return unlessGone(err)
+		return "", unlessGone(err)
 	}
-	dir, err := strays.Keep(ctx, e.Local, found.Container)
+	dir, err = strays.Keep(ctx, e.Local, found.Container)
 	if err != nil {
-		return fmt.Errorf("cannot keep the files that the container %s has outside its volumes: %w", c.Name, err)
+		return "", fmt.Errorf("cannot keep the files that the container %s has outside its volumes: %w", c.Name, err)
 	}
 	if dir != "" {
 		e.Warnf("service %s had files outside its volumes; they are kept in %s", c.Service, dir)
 	}
-	return nil
+	return dir, nil
 }
 
 // nextTargets returns where a service's next container has writable volumes and directories, if Define has said that.

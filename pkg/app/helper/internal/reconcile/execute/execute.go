@@ -245,10 +245,10 @@ func (r *run) removeOne(ctx context.Context, c *state.Container, isReverted bool
 
 func (r *run) discard(ctx context.Context, c *state.Container, isReverted bool) error {
 	if r.retires(c) {
-		return r.Host.Retire(ctx, c)
+		return r.retire(ctx, c)
 	}
 	if t := r.record.Transaction; t.Step == state.Returning && t.IsOld(c) { // it cannot start as it is
-		if err := r.Host.KeepFiles(ctx, c); err != nil {
+		if _, err := r.Host.KeepFiles(ctx, c); err != nil {
 			return err
 		}
 	}

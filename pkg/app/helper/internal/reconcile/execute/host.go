@@ -72,9 +72,9 @@ type Runtime interface {
 	// KeepLog stores the beginning and the end of a stopped container's log for `appctl logs`.
 	KeepLog(ctx context.Context, c *state.Container, isReverted bool) error
 	Remove(ctx context.Context, c *state.Container) error
-	// KeepFiles makes a leftover of the data that a stopped container has in no mount.
-	KeepFiles(ctx context.Context, c *state.Container) error
-	// Retire is Remove for all but the following methods, which can bring the container back.
+	// KeepFiles makes a leftover of the data that a stopped container has in no mount, and returns its directory, or "".
+	KeepFiles(ctx context.Context, c *state.Container) (dir string, err error)
+	// Retire hides a stopped container from all but the following methods. Unretire also deletes the leftover of KeepFiles.
 	Retire(ctx context.Context, c *state.Container) error
 	// Retired returns the project's retired containers, with only their IDs, services and numbers.
 	Retired(ctx context.Context) (state.Containers, error)

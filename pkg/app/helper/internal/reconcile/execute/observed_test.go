@@ -35,7 +35,10 @@ func (n *node) Sockets(_ context.Context, c *state.Container) (s state.Sockets, 
 }
 
 func (n *node) Contacts(context.Context) (entrance.Contacts, error) { return n.contacts, nil }
-func (n *node) KeepFiles(context.Context, *state.Container) error   { return n.call() }
+
+func (n *node) KeepFiles(_ context.Context, c *state.Container) (string, error) {
+	return n.unmounted[c.Service], n.call()
+}
 
 // WroteBetween goes by the last write to a file, as the times of files do.
 func (n *node) WroteBetween(_ []string, _, to time.Time) bool {
@@ -226,4 +229,14 @@ func TestARestartAndABootRunThePostStartHooks(t *testing.T) {
 	_, err := s.executor().Converge(t.Context(), request)
 	require.NoError(t, err)
 	require.Equal(t, b.start, b.hooksRanAt)
+}
+
+func TestAGoodUpgradeNamesTheDataThatWasInNoMount(t *testing.T) {
+	u := newUpgrade(t, func(f *file) { f[app].version = 2 })
+	u.unmounted = map[string]string{"app": "/strays/app"}
+	require.NoError(t, u.try(t.Context()))
+	notes, err := u.executor().ReportCrashes(t.Context(), u.trial)
+	require.NoError(t, err)
+	require.Len(t, notes, 1)
+	require.Contains(t, notes[0], "that data is in /strays/app")
 }

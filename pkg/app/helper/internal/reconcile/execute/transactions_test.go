@@ -35,6 +35,7 @@ type gate struct {
 	isBlocked   func(*box) bool // whether a container waits for something
 	crashWrites bool            // a run that has crashed has changed the data
 	contacts    entrance.Contacts
+	unmounted   map[string]string // by service, where its data in no mount is kept
 	retired     []*box
 
 	rewritesAfter time.Duration   // the run after a crash writes to the same files

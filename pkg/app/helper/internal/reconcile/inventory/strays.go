@@ -26,9 +26,10 @@ const straysDir = "strays"
 // Strays are the files in a container's own layer that were meant for a volume. They are those that look like data while
 // one of its places is empty, and those at a path where its successor gets a mount.
 type Strays struct {
-	container  *state.Container
-	keepsData  bool
-	newTargets []string
+	container     *state.Container
+	hasEmptyPlace bool
+	newTargets    []string
+	keepsData     bool // see WithData
 }
 
 // StraysOf takes a container, and the targets of its successor's writable mounts.
@@ -36,14 +37,17 @@ func StraysOf(c *state.Container, nextTargets []string) Strays {
 	isOfNoConcern := func(target string) bool {
 		return slices.Contains(c.Targets, path.Clean(target)) || project.IsScratchPath(path.Clean(target))
 	}
-	return Strays{c, len(observe.EmptyPlaces(c.Mounts)) > 0, state.Without(nextTargets, isOfNoConcern)}
+	return Strays{container: c, hasEmptyPlace: len(observe.EmptyPlaces(c.Mounts)) > 0, newTargets: state.Without(nextTargets, isOfNoConcern)}
 }
 
-// AllStraysOf takes a container that has no successor for its files, so that all which look like data are kept.
-func AllStraysOf(c *state.Container) Strays { return Strays{container: c, keepsData: true} }
+// WithData adds the files that look like data, whatever the container's places have.
+func (s Strays) WithData() Strays {
+	s.keepsData = true
+	return s
+}
 
 // MayExist is false for most containers, which then need no further look.
-func (s Strays) MayExist() bool { return s.keepsData || len(s.newTargets) > 0 }
+func (s Strays) MayExist() bool { return s.hasEmptyPlace || s.keepsData || len(s.newTargets) > 0 }
 
 // Keep returns the directory that has the strays of a stopped container from now on, or "" if there are none. It may be repeated.
 func (s Strays) Keep(ctx context.Context, l project.Local, inspected container.InspectResponse) (string, error) {
@@ -58,9 +62,9 @@ func (s Strays) Keep(ctx context.Context, l project.Local, inspected container.I
 	hasFiles := false
 	files.Walk(ctx, isAtTarget, func(name string, _ fs.FileInfo) { hasFiles = hasFiles || isAtTarget(name) })
 	hasData := false
-	if s.keepsData {
+	if s.hasEmptyPlace || s.keepsData {
 		found, isPartial := findUnmounted(ctx, files, s.container.Mounts)
-		hasData = len(found) > 0 || isPartial
+		hasData = len(found) > 0 || isPartial && s.hasEmptyPlace
 	}
 	if !hasFiles && !hasData {
 		return "", nil
