@@ -46,12 +46,20 @@ func (r *run) judgeCrashes(ctx context.Context, c *state.Container) condition.Fi
 	crash := r.Host.LastExit(ctx, c)
 	if health.IsOwnFault(r.plan.Request, c.Service, crash, r.lackedAt) && r.crashedWrites[c.ID].hasWritten {
 		f = condition.Finding{
-			Problem: fmt.Sprintf("has exited with code %s after it had changed the data, and works only since its restart", crash.ExitCode),
+			Problem: fmt.Sprintf("has exited with code %s after it had changed the data", crash.ExitCode),
 			Detail:  "; if that is meant, take a backup, and deploy with --no-backup", Final: true,
 		}
 	}
 	r.crashes[runOf(c)] = f
 	return f
+}
+
+// judgeWorkerCrashes does not wait for the next run of a worker to pass, because each run may fetch more work from outside.
+func (r *run) judgeWorkerCrashes(ctx context.Context, c *state.Container) condition.Finding {
+	if !r.wasHeldBack(c.Service) || c.ConfigHash == state.PlaceholderHash {
+		return condition.Finding{}
+	}
+	return r.judgeCrashes(ctx, c)
 }
 
 // noteLacks remembers when each service was last seen starting. A changed service was starting until the first look.

@@ -240,3 +240,11 @@ func TestAGoodUpgradeNamesTheDataThatWasInNoMount(t *testing.T) {
 	require.Len(t, notes, 1)
 	require.Contains(t, notes[0], "that data is in /strays/app")
 }
+
+func TestAWorkerThatCrashesOnTheDataGetsNoFurtherRun(t *testing.T) {
+	u := newUpgrade(t, func(f *file) { f[app].version, f[app].flaw = 2, stumbles })
+	u.crashWrites, u.trial.Services[migrate].Changed, u.workers = true, false, []string{"app"}
+	u.isBlocked = func(b *box) bool { return b.Service == "app" && b.format() == 2 }
+	require.ErrorContains(t, u.try(t.Context()), "service app has exited with code 3 after it had changed the data")
+	require.Less(t, u.now.Sub(u.of("app")[0].StartedAt), time.Second)
+}

@@ -107,6 +107,10 @@ func (r *run) probeBystanders(ctx context.Context, status state.Status) (all []h
 func (r *run) lackOf(ctx context.Context, status state.Status, s spec.Service) health.Lack {
 	l := health.Lack{Finding: health.Healthy(status, r.record.Trial, s.Name)}
 	for _, c := range status.Containers.Of(s.Name).Active() {
+		if f := r.judgeWorkerCrashes(ctx, c); f.Final {
+			l = health.Lack{Finding: f, IsBroken: true}
+			break
+		}
 		if l.Problem == "" {
 			l = r.lackOfContainer(ctx, status, s, c)
 			continue

@@ -7,7 +7,6 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/corebox-os/corebox/pkg/app/helper/internal/reconcile/decide"
 	"github.com/corebox-os/corebox/pkg/app/helper/internal/reconcile/health"
 	"github.com/corebox-os/corebox/pkg/app/helper/internal/reconcile/spec"
 	"github.com/corebox-os/corebox/pkg/app/helper/internal/reconcile/state"
@@ -118,8 +117,7 @@ func mayNeed(client, server spec.Service) bool {
 // it runs that early only if the servers wait for it.
 func (r *run) awaitsServer(ctx context.Context, status state.Status, c *state.Container) bool {
 	client, _ := r.plan.Find(c.Service)
-	wasHeldBack := slices.ContainsFunc(r.plan.Updates, func(u decide.Update) bool { return u.Service.Name == c.Service && u.AwaitsVerdict })
-	return !wasHeldBack && slices.ContainsFunc(r.plan.Services, func(server spec.Service) bool {
+	return !r.wasHeldBack(c.Service) && slices.ContainsFunc(r.plan.Services, func(server spec.Service) bool {
 		return server.Changed && !server.Once && mayNeed(client, server) && r.isOpening(ctx, status, server)
 	})
 }

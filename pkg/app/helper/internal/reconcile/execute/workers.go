@@ -66,3 +66,8 @@ func (r *run) awaitCutOff(ctx context.Context, wait waiter, workers []string) {
 		return starting
 	})
 }
+
+// wasHeldBack reports whether a service is such a worker.
+func (r *run) wasHeldBack(service string) bool {
+	return slices.ContainsFunc(r.plan.Updates, func(u decide.Update) bool { return u.Service.Name == service && u.AwaitsVerdict })
+}
