@@ -2,7 +2,6 @@ package commandline
 
 import (
 	"fmt"
-	"path"
 	"slices"
 	"strings"
 )
@@ -110,7 +109,7 @@ func valueHint(o Option) string {
 		if len(parts) == 3 && slices.ContainsFunc(strings.Split(parts[2], ","), isPodmans) {
 			return "the options are ro, rw, z, Z, nocopy and the propagation modes"
 		}
-		if path.Base(parts[0]) == "podman.sock" && strings.HasSuffix(path.Dir(parts[0]), "/run/podman") {
+		if strings.HasSuffix(parts[0], "/podman/podman.sock") {
 			return "the engine's socket is /run/docker.sock, and has Docker's API"
 		}
 	}

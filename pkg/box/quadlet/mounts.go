@@ -28,11 +28,11 @@ func (d *draft) source(l line, name string, kinds ...string) string {
 	if strings.HasPrefix(name, ".") {
 		name = d.beside(name)
 	}
+	if strings.HasSuffix(name, "/podman/podman.sock") { // also below %t, or a user's directory
+		d.warn(l, "there is no %s: the engine's socket is /run/docker.sock, and has Docker's API", name)
+	}
 	if !slashpath.IsAbs(name) {
 		return d.object(l, name, kinds...)
-	}
-	if strings.HasSuffix(name, "/run/podman/podman.sock") {
-		d.warn(l, "there is no %s: the engine's socket is /run/docker.sock, and has Docker's API", name)
 	}
 	d.awaitMount(name)
 	return name

@@ -38,6 +38,7 @@ func TestQuadletsThatDoNotDoWhatTheySay(t *testing.T) {
 		{web("PodmanArgs=--privileged --cpus 2"), ""},
 		{web("PodmanArgs=--tz=UTC"), "has no --tz"},
 		{web("Volume=/run/podman/podman.sock:/run/docker.sock"), "the engine's socket is /run/docker.sock"},
+		{web("Volume=%t/podman/podman.sock:/run/docker.sock:ro"), "the engine's socket is /run/docker.sock"},
 		{web("[Service]|Restrat=always"), "web.container:4: systemd skips Restrat="},
 		{web("[Service]|ExecStartPre=/usr/bin/rsync a b"), "no program /usr/bin/rsync"},
 		{web("[Unit]|Requires=db.service"), "requires db.service"},

@@ -83,6 +83,17 @@ func (u unit) problem(ranBefore bool) (final bool, problem error) {
 	return false, nil
 }
 
+// firstCause follows a unit that has only stopped to a unit that it requires, and that has a problem of its own.
+func firstCause(units []unit, u unit, problem error) (unit, error) {
+	for _, required := range units {
+		_, cause := required.problem(false)
+		if u.state == "inactive" && cause != nil && slices.Contains(required.dependents, u.name) {
+			return required, fmt.Errorf("%w, so %w", cause, problem)
+		}
+	}
+	return u, problem
+}
+
 // checkHealth runs one round of checks. starts changes whenever a service has started anew.
 func (n *Node) checkHealth(ctx context.Context, state trialState, restarts restartCounts) (starts string, final bool, problem error) {
 	now, err := n.trialState()
@@ -102,6 +113,7 @@ func (n *Node) checkHealth(ctx context.Context, state trialState, restarts resta
 	for _, u := range units {
 		final, p := u.problem(slices.Contains(state.Running, u.name))
 		if final {
+			u, p = firstCause(units, u, p)
 			return "", true, unitError{u.name, fmt.Errorf("%w; see 'journalctl -u %s'", p, u.name)}
 		} else if p != nil {
 			problem = unitError{u.name, p}
