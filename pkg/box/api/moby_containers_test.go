@@ -286,4 +286,12 @@ func (m *moby) send(t *testing.T) {
 	if code, body := m.ask(t, "POST", "/containers/entrance?group=shop"); code != 204 { // it has no containers
 		t.Errorf("%d %s", code, body)
 	}
+	if code, body := m.ask(t, "GET", "/containers/entrance?group=shop"); code != 200 {
+		t.Errorf("%d %s", code, body)
+	}
+	for _, verb := range []string{"retire", "unretire"} {
+		if code, body := m.ask(t, "POST", "/containers/absent/"+verb); code != 404 {
+			t.Errorf("%s: %d %s", verb, code, body)
+		}
+	}
 }
