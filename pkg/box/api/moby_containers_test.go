@@ -289,8 +289,10 @@ func (m *moby) send(t *testing.T) {
 	if code, body := m.ask(t, "GET", "/containers/entrance?group=shop"); code != 200 {
 		t.Errorf("%d %s", code, body)
 	}
+	idle := need(m.ContainerInspect(ctx, "copy", client.ContainerInspectOptions{}))(t).Container.ID
+	need(m.ContainerStop(ctx, idle, client.ContainerStopOptions{Timeout: new(0)}))(t)
 	for _, verb := range []string{"retire", "unretire"} {
-		if code, body := m.ask(t, "POST", "/containers/absent/"+verb); code != 404 {
+		if code, body := m.ask(t, "POST", "/containers/"+idle+"/"+verb); code != 204 {
 			t.Errorf("%s: %d %s", verb, code, body)
 		}
 	}
