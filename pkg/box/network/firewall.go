@@ -170,7 +170,10 @@ func (r ruler) incoming(w *wall) {
 		r.rule(ports, r.address(offsetTo(true), netip.PrefixFrom(netip.IPv6Loopback(), 128), true), verdict(expr.VerdictReturn))
 		r.rule(ports, r.address(offsetFrom(true), netip.MustParsePrefix("fe80::/10"), true), verdict(expr.VerdictReturn))
 	}
-	if !r.v6 && slices.ContainsFunc(w.ports, func(f forward) bool { return f.host.Port() == hostport.DNS }) { // the node's resolvers keep their own
+	takesDNS := func(f forward) bool { // a container's own resolver is the one forward that is meant for such an address
+		return f.host.Port() == hostport.DNS && !slices.Contains(hostport.Resolvers(), f.host.Addr())
+	}
+	if !r.v6 && slices.ContainsFunc(w.ports, takesDNS) { // the node's resolvers keep their own
 		for _, resolver := range hostport.Resolvers() {
 			r.rule(ports, r.address(offsetTo(false), netip.PrefixFrom(resolver, 32), true), verdict(expr.VerdictReturn))
 		}
