@@ -20,7 +20,6 @@ import (
 
 	"github.com/corebox-os/corebox/pkg/app/census"
 	"github.com/corebox-os/corebox/pkg/app/helper/internal/reconcile/execute"
-	"github.com/corebox-os/corebox/pkg/app/helper/internal/reconcile/inventory"
 	"github.com/corebox-os/corebox/pkg/app/helper/internal/reconcile/observe"
 	"github.com/corebox-os/corebox/pkg/app/helper/internal/reconcile/state"
 	"github.com/corebox-os/corebox/pkg/cluster/local"
@@ -102,9 +101,6 @@ func (e *Engine) Restart(ctx context.Context, c *state.Container) error {
 
 func (e *Engine) Remove(ctx context.Context, c *state.Container) error {
 	if err := e.SettleJournals(ctx, c); err != nil {
-		return err
-	}
-	if _, err := e.keepStrays(ctx, c, inventory.StraysOf(c, e.nextTargets(c.Service))); err != nil {
 		return err
 	}
 	_, err := e.Engine.ContainerRemove(ctx, c.ID, client.ContainerRemoveOptions{Force: true})

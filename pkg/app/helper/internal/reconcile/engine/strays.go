@@ -11,18 +11,11 @@ import (
 	"github.com/corebox-os/corebox/pkg/app/helper/internal/reconcile/state"
 )
 
-func (e *Engine) KeepFiles(ctx context.Context, c *state.Container) (dir string, err error) {
+func (e *Engine) KeepFiles(ctx context.Context, c *state.Container, isThorough bool) (dir string, err error) {
 	if err := e.SettleJournals(ctx, c); err != nil {
 		return "", err
 	}
-	return e.keepStrays(ctx, c, inventory.StraysOf(c, e.nextTargets(c.Service)).WithData())
-}
-
-// keepStrays makes a leftover of the files that a stopped container has, and that were meant for a volume. It returns their directory, or "".
-func (e *Engine) keepStrays(ctx context.Context, c *state.Container, strays inventory.Strays) (dir string, err error) {
-	if !strays.MayExist() {
-		return "", nil
-	}
+	strays := inventory.StraysOf(c, e.nextTargets(c.Service), isThorough)
 	found, err := e.Engine.ContainerInspect(ctx, c.ID, client.ContainerInspectOptions{})
 	if err != nil {
 		return "", unlessGone(err)

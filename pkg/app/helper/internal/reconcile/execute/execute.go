@@ -244,16 +244,32 @@ func (r *run) removeOne(ctx context.Context, c *state.Container, isReverted bool
 }
 
 func (r *run) discard(ctx context.Context, c *state.Container, isReverted bool) error {
-	if r.retires(c) {
-		return r.retire(ctx, c)
+	if err := r.keepFiles(ctx, c); err != nil {
+		return err
 	}
-	if t := r.record.Transaction; t.Step == state.Returning && t.IsOld(c) { // it cannot start as it is
-		if _, err := r.Host.KeepFiles(ctx, c); err != nil {
-			return err
-		}
+	if r.retires(c) {
+		return r.Host.Retire(ctx, c)
 	}
 	r.keepLog(ctx, c, isReverted)
 	return r.Host.Remove(ctx, c)
+}
+
+// keepFiles leaves out the new containers of a transaction, to which no client has written.
+func (r *run) keepFiles(ctx context.Context, c *state.Container) error {
+	t := r.record.Transaction
+	if t.Before != nil && !t.IsOld(c) {
+		return nil
+	}
+	dir, err := r.Host.KeepFiles(ctx, c, t.IsOpen())
+	if dir == "" || !r.isTrial() {
+		return err
+	}
+	note := fmt.Sprintf("service %s no longer has the data that its old container had in no mount; that data is in %s, which 'appctl leftovers' lists", c.Service, dir)
+	if trial := &r.record.Trial; !slices.Contains(trial.Traces, note) { // a revert does not bring it back either
+		trial.Traces = append(slices.Clip(trial.Traces), note)
+	}
+	r.noteDoubt("%s", note)
+	return err
 }
 
 func (r *run) keepLog(ctx context.Context, c *state.Container, isReverted bool) {

@@ -117,5 +117,9 @@ func (u update) listens(ctx context.Context, c *state.Container, before []state.
 	if err != nil {
 		return unchecked(err)
 	}
-	return u.opens(u.record.Trial.Served[u.Service.Name], sockets, u.Service, c)
+	f := u.opens(u.record.Trial.Served[u.Service.Name], sockets, u.Service, c)
+	if f.Problem != "" && c.Restarts > 0 { // then the port is hardly the cause
+		f.Problem, f.Detail = "has crashed and restarted, and "+f.Problem, ""
+	}
+	return f
 }

@@ -73,7 +73,8 @@ type Runtime interface {
 	KeepLog(ctx context.Context, c *state.Container, isReverted bool) error
 	Remove(ctx context.Context, c *state.Container) error
 	// KeepFiles makes a leftover of the data that a stopped container has in no mount, and returns its directory, or "".
-	KeepFiles(ctx context.Context, c *state.Container) (dir string, err error)
+	// With isThorough, any large directory counts as data.
+	KeepFiles(ctx context.Context, c *state.Container, isThorough bool) (dir string, err error)
 	// Retire hides a stopped container from all but the following methods. Unretire also deletes the leftover of KeepFiles.
 	Retire(ctx context.Context, c *state.Container) error
 	// Retired returns the project's retired containers, with only their IDs, services and numbers.

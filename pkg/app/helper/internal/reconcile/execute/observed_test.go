@@ -36,7 +36,7 @@ func (n *node) Sockets(_ context.Context, c *state.Container) (s state.Sockets, 
 
 func (n *node) Contacts(context.Context) (entrance.Contacts, error) { return n.contacts, nil }
 
-func (n *node) KeepFiles(_ context.Context, c *state.Container) (string, error) {
+func (n *node) KeepFiles(_ context.Context, c *state.Container, _ bool) (string, error) {
 	return n.unmounted[c.Service], n.call()
 }
 
@@ -247,4 +247,15 @@ func TestAWorkerThatCrashesOnTheDataGetsNoFurtherRun(t *testing.T) {
 	u.isBlocked = func(b *box) bool { return b.Service == "app" && b.format() == 2 }
 	require.ErrorContains(t, u.try(t.Context()), "service app has exited with code 3 after it had changed the data")
 	require.Less(t, u.now.Sub(u.of("app")[0].StartedAt), time.Second)
+}
+
+func TestADeployAndItsRevertNameTheDataThatWasInNoMount(t *testing.T) {
+	s := newStory(t)
+	s.unmounted = map[string]string{"proxy": "/strays/proxy"}
+	_, request := s.next(proxy, func(d *definition) { d.version, d.flaw = 2, crashes })
+	require.Error(t, s.try(t.Context(), request))
+	require.Contains(t, s.record.Trial.Doubts[0], "that data is in /strays/proxy")
+	notes, err := s.goBack()
+	require.NoError(t, err)
+	require.Equal(t, s.record.Trial.Doubts, notes)
 }

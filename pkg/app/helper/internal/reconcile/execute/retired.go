@@ -16,18 +16,6 @@ func (r *run) retires(c *state.Container) bool {
 	return t.MayGoOn() && t.IsOld(c)
 }
 
-// retire keeps the container's data in no mount beyond the commit, because the new version starts without it.
-func (r *run) retire(ctx context.Context, c *state.Container) error {
-	dir, err := r.Host.KeepFiles(ctx, c)
-	if err != nil {
-		return err
-	}
-	if dir != "" {
-		r.noteDoubt("service %s has started without the data that its old container had in no mount; that data is in %s, which 'appctl leftovers' lists", c.Service, dir)
-	}
-	return r.Host.Retire(ctx, c)
-}
-
 // unretire comes BEFORE state.Returning is recorded, and after the new containers have given up their names.
 func (r *run) unretire(ctx context.Context) error {
 	r.changed()

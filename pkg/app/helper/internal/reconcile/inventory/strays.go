@@ -23,31 +23,23 @@ import (
 // straysDir, in a group's directory, has a directory SERVICE.ID for each removed container whose files were kept.
 const straysDir = "strays"
 
-// Strays are the files in a container's own layer that were meant for a volume. They are those that look like data while
-// one of its places is empty, and those at a path where its successor gets a mount.
+// Strays are the files in a container's own layer that belong in a volume: its databases, its directories for data, and the files
+// at a path where its successor gets a mount.
 type Strays struct {
 	container     *state.Container
 	hasEmptyPlace bool
+	isThorough    bool
 	newTargets    []string
-	keepsData     bool // see WithData
 }
 
-// StraysOf takes a container, and the targets of its successor's writable mounts.
-func StraysOf(c *state.Container, nextTargets []string) Strays {
+// StraysOf takes a container, and the targets of its successor's writable mounts. With isThorough, or beside an empty place, any other
+// large directory counts too. Otherwise that is mostly generated, and would pile up with each deploy.
+func StraysOf(c *state.Container, nextTargets []string, isThorough bool) Strays {
 	isOfNoConcern := func(target string) bool {
 		return slices.Contains(c.Targets, path.Clean(target)) || project.IsScratchPath(path.Clean(target))
 	}
-	return Strays{container: c, hasEmptyPlace: len(observe.EmptyPlaces(c.Mounts)) > 0, newTargets: state.Without(nextTargets, isOfNoConcern)}
+	return Strays{c, len(observe.EmptyPlaces(c.Mounts)) > 0, isThorough, state.Without(nextTargets, isOfNoConcern)}
 }
-
-// WithData adds the files that look like data, whatever the container's places have.
-func (s Strays) WithData() Strays {
-	s.keepsData = true
-	return s
-}
-
-// MayExist is false for most containers, which then need no further look.
-func (s Strays) MayExist() bool { return s.hasEmptyPlace || s.keepsData || len(s.newTargets) > 0 }
 
 // Keep returns the directory that has the strays of a stopped container from now on, or "" if there are none. It may be repeated.
 func (s Strays) Keep(ctx context.Context, l project.Local, inspected container.InspectResponse) (string, error) {
@@ -61,11 +53,9 @@ func (s Strays) Keep(ctx context.Context, l project.Local, inspected container.I
 	}
 	hasFiles := false
 	files.Walk(ctx, isAtTarget, func(name string, _ fs.FileInfo) { hasFiles = hasFiles || isAtTarget(name) })
-	hasData := false
-	if s.hasEmptyPlace || s.keepsData {
-		found, isPartial := findUnmounted(ctx, files, s.container.Mounts)
-		hasData = len(found) > 0 || isPartial && s.hasEmptyPlace
-	}
+	found, isPartial := findUnmounted(ctx, files, s.container.Mounts)
+	counts := func(u unmounted) bool { return u.isCertain || s.isThorough || s.hasEmptyPlace }
+	hasData := slices.ContainsFunc(found, counts) || isPartial && s.hasEmptyPlace
 	if !hasFiles && !hasData {
 		return "", nil
 	}

@@ -3,6 +3,7 @@ package inventory
 import (
 	"os"
 	"path/filepath"
+	"strings"
 	"testing"
 
 	"github.com/moby/moby/api/types/container"
@@ -19,7 +20,7 @@ func (n *node) keep(l layers, volume string, nextTargets ...string) (dir string)
 	inspected := container.InspectResponse{GraphDriver: &storage.DriverData{Data: map[string]string{"UpperDir": l.own, "LowerDir": l.image}}}
 	for range 2 { // as after a crash
 		var err error
-		dir, err = StraysOf(c, nextTargets).Keep(n.t.Context(), n.l, inspected)
+		dir, err = StraysOf(c, nextTargets, false).Keep(n.t.Context(), n.l, inspected)
 		require.NoError(n.t, err)
 	}
 	require.NoError(n.t, os.RemoveAll(l.own))
@@ -61,6 +62,12 @@ func TestAnOrdinaryContainerLeavesNothing(t *testing.T) {
 	l.write("x", "/app/cache/page", "/run/pid")
 	require.Empty(t, n.keep(l, t.TempDir(), "/uploads", "/new"))
 	l = newLayers(t)
-	l.write("x", "/app/uploads/photo")
+	l.write(strings.Repeat("x", 2*minBulk), "/app/public/assets/all.js")
 	require.Empty(t, n.keep(l, n.path("kept"), "/uploads"), "its volume is in use")
+}
+
+func TestADatabaseInNoMountIsKeptBesideAVolumeThatIsInUse(t *testing.T) {
+	n, l := newNode(t), newLayers(t)
+	l.write("rows", "/app/instance/users.db")
+	require.FileExists(t, n.keep(l, n.path("kept"), "/uploads")+"/app/instance/users.db")
 }

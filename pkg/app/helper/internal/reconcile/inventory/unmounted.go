@@ -90,7 +90,7 @@ func summarize(all []unmounted) []unmounted {
 	}
 	rest := unmounted{path: "/"}
 	for _, u := range all[maxUnmounted-1:] {
-		rest.bytes += u.bytes
+		rest.bytes, rest.isCertain = rest.bytes+u.bytes, rest.isCertain || u.isCertain
 	}
 	return append(all[:maxUnmounted-1], rest)
 }
