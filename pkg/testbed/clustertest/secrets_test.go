@@ -116,9 +116,9 @@ func TestSecrets(t *testing.T) {
 	if strings.Contains(shown, second) || strings.Contains(shown, secondInBase64) || !strings.Contains(shown, "password=[secret db]") {
 		t.Errorf("shown: %s", shown)
 	}
-	for n, want := range map[*node]string{granted: "[/run/corebox/secrets/db /run/db/db.conf]", claiming: "[]"} {
-		if got := fmt.Sprint(filesWith(t, n, first, second, secondInBase64)); got != want {
-			t.Errorf("files with the value on %s: %s, want %s", n.Name, got, want)
+	for n, want := range map[*node]string{granted: "[/run/corebox/secrets/db /run/db/db.conf] [/run/corebox/secrets.earlier/db]", claiming: "[] []"} {
+		if got := fmt.Sprint(filesWith(t, n, second, secondInBase64), filesWith(t, n, first)); got != want {
+			t.Errorf("files with the value, and with the earlier one, on %s: %s, want %s", n.Name, got, want)
 		}
 	}
 
