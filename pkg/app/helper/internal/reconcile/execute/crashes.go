@@ -36,10 +36,17 @@ func (e Executor) ReportCrashes(ctx context.Context, request spec.Request) (note
 		return nil, err
 	}
 	last := facts.Record.Trial
-	if facts.Unreadable != nil || last.Began.IsZero() || last.Document != request.Document || last.Reverted {
+	if facts.Unreadable != nil {
 		return nil, facts.Unreadable
 	}
 	r := e.watch(request, facts.Record.Clone())
+	notes, r.record.Unreported = slices.Clone(r.record.Unreported), nil
+	if last.Began.IsZero() || last.Document != request.Document || last.Reverted {
+		if len(notes) == 0 {
+			return nil, nil
+		}
+		return notes, r.save()
+	}
 	if facts.Now.Sub(last.ReadySince) < afterTrial {
 		r.noteCrashes(ctx, facts.Status)
 	}

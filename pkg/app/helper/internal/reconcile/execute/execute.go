@@ -261,15 +261,21 @@ func (r *run) keepFiles(ctx context.Context, c *state.Container) error {
 		return nil
 	}
 	dir, err := r.Host.KeepFiles(ctx, c, t.IsOpen())
-	if dir == "" || !r.isTrial() {
+	if dir == "" {
 		return err
 	}
 	note := fmt.Sprintf("service %s no longer has the data that its old container had in no mount; that data is in %s, which 'appctl leftovers' lists", c.Service, dir)
-	if trial := &r.record.Trial; !slices.Contains(trial.Traces, note) { // a revert does not bring it back either
-		trial.Traces = append(slices.Clip(trial.Traces), note)
+	if slices.Contains(r.record.Unreported, note) {
+		return nil
 	}
-	r.noteDoubt("%s", note)
-	return err
+	r.record.Unreported = append(slices.Clip(r.record.Unreported), note)
+	if r.isTrial() { // a revert does not bring it back either
+		r.record.Trial.Traces = append(slices.Clip(r.record.Trial.Traces), note)
+	}
+	if r.facts == nil || r.facts.Unreadable != nil {
+		return nil
+	}
+	return r.save()
 }
 
 func (r *run) keepLog(ctx context.Context, c *state.Container, isReverted bool) {

@@ -254,8 +254,13 @@ func TestADeployAndItsRevertNameTheDataThatWasInNoMount(t *testing.T) {
 	s.unmounted = map[string]string{"proxy": "/strays/proxy"}
 	_, request := s.next(proxy, func(d *definition) { d.version, d.flaw = 2, crashes })
 	require.Error(t, s.try(t.Context(), request))
-	require.Contains(t, s.record.Trial.Doubts[0], "that data is in /strays/proxy")
+	require.Contains(t, s.record.Unreported[0], "that data is in /strays/proxy")
 	notes, err := s.goBack()
 	require.NoError(t, err)
-	require.Equal(t, s.record.Trial.Doubts, notes)
+	require.Equal(t, s.record.Unreported, notes)
+	for _, want := range [][]string{notes, nil} {
+		reported, err := s.executor().ReportCrashes(t.Context(), s.request(s.assigned, spec.Repair, file{}))
+		require.NoError(t, err)
+		require.Equal(t, want, reported)
+	}
 }

@@ -49,6 +49,8 @@ type Record struct {
 	Ceded []string `json:"ceded,omitempty"`
 	// Restores has the last restore of each service.
 	Restores map[string]Restore `json:"restores,omitempty"`
+	// Unreported has a sentence for each container whose data in no mount has become a leftover, until a command has shown it.
+	Unreported []string `json:"unreported,omitempty"`
 	// Transaction is the last one, until it has succeeded or another trial begins.
 	Transaction Transaction `json:"transaction,omitzero"`
 

@@ -106,6 +106,7 @@ func (r *Record) NoteRollBack(way WayBack) {
 	maps.Copy(r.Data, before.Data)
 	r.Runs, r.Writers, r.KeptParts = cloneMap(before.Runs), cloneMap(before.Writers), cloneMap(before.KeptParts)
 	r.Trial.Traces, r.Trial.NewWriters = nil, nil
+	r.Unreported = nil // the old containers have their files again
 	r.Transaction.Step, r.Transaction.Before, r.Transaction.HasLeftovers = Returning, nil, len(way.Leftovers) > 0
 	r.Transaction.WayBack = way
 }
