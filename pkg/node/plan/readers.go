@@ -101,7 +101,8 @@ func (f readerFinder) readerOf(u *unitset.Unit, r reads, c change.Change) change
 			instances = append(instances, instanceIn(pattern, top))
 		}
 	}
-	if instances = slices.Compact(instances); len(instances) != 1 || instances[0] == "" {
+	instances = slices.Compact(instances)
+	if len(instances) != 1 || instances[0] == "" {
 		return all
 	}
 	instance := f.units.Unit(strings.Replace(u.Name, "@.", "@"+instances[0]+".", 1))

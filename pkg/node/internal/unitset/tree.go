@@ -48,7 +48,8 @@ func (t tree) readLink(name string) string {
 // resolve follows all links in a path.
 func (t tree) resolve(name string) string {
 	for range maxLinks {
-		if name = path.Clean(name); name == "/" {
+		name = path.Clean(name)
+		if name == "/" {
 			break
 		}
 		dir := path.Dir(name)

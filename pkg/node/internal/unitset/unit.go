@@ -84,7 +84,8 @@ func (s *Set) namesOf(name string) []string {
 	names := []string{name, templateOf(name)}
 	_, instance, _ := splitName(name)
 	for alias := range s.aliases {
-		if alias = instantiate(alias, instance); s.resolve(alias) == name {
+		alias = instantiate(alias, instance)
+		if s.resolve(alias) == name {
 			names = append(names, alias, templateOf(alias))
 		}
 	}
