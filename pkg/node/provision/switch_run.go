@@ -31,6 +31,20 @@ func (s *script) systemctl(units []string, args ...string) {
 // stop leaves the dependents of the units running, as unitset.Steps demands.
 func (s *script) stop(units []string) { s.systemctl(units, "--job-mode=ignore-requirements", "stop") }
 
+// wake starts the services whose sockets listen, and waits for them.
+func (s *script) wake(services []unitset.OnDemand) {
+	for _, o := range services {
+		units, err := s.node.units([]string{o.Socket, o.Service})
+		s.err = errors.Join(s.err, err)
+		isActive := func(name string) bool {
+			return slices.ContainsFunc(units, func(u unit) bool { return u.name == name && u.state == "active" })
+		}
+		if isActive(o.Socket) && !isActive(o.Service) {
+			s.systemctl([]string{o.Service}, "start")
+		}
+	}
+}
+
 // load has the OS and systemd read the new files.
 func (s *script) load(settings plan.Activation, changes []change.Change, needsReload bool) {
 	for _, command := range settings.Commands {
@@ -88,6 +102,7 @@ func (sw *unitSwitch) stop() error {
 		sw.node.logf("warning: cannot store which units change: %v", err)
 	}
 	s := script{node: sw.node}
+	s.wake(sw.steps.BeforeStop)
 	s.stop(sw.steps.Stop)
 	if s.err != nil { // finish stops them again, and that counts
 		sw.node.logf("warning: %v", s.err)
@@ -107,11 +122,12 @@ func (sw *unitSwitch) finish() error {
 	steps, s := sw.steps, script{node: sw.node}
 	sw.warnDeferred()
 	s.load(sw.settings, sw.changes, steps.NeedsReload)
+	sw.removeOrphans(&s) // BEFORE the engine may stop
 	s.stop(steps.StopLate)
-	sw.removeOrphans(&s)
 	s.resetFailed(slices.Concat(steps.Gone, steps.Watched))
 	s.applySettings(sw.settings)
 	s.systemctl(steps.StartFirst, "start")
+	s.wake(steps.BeforeRestart)
 	s.systemctl(steps.Restart, "--no-block", "try-restart")
 	if slices.Contains(steps.Watched, "updated.service") { // try-restart skips it while it rests, and a trial has to see whether it still starts
 		s.run("sh", "-c", "! systemctl -q is-active updated.timer || systemctl --no-block start updated.service")

@@ -11,7 +11,7 @@ import (
 func (s *switcher) steps() Steps {
 	steps := Steps{Deferred: slices.Compact(slices.Sorted(slices.Values(s.deferred))), Refusals: s.refusals}
 	ordered := s.inStartOrder()
-	watched := group{}
+	watched, restarting := group{}, group{}
 	for _, name := range ordered {
 		u, starts := s.unit(name), s.starts(name)
 		switch {
@@ -20,7 +20,7 @@ func (s *switcher) steps() Steps {
 		case s.halted[name]:
 		case s.restarted[name]:
 			steps.Restart = append(steps.Restart, name)
-			maps.Copy(watched, s.restartedWith(name))
+			maps.Copy(restarting, s.restartedWith(name))
 		case s.reloaded[name], s.reads(name, change.Reload) && s.States[name].mayRun():
 			steps.Reload = append(steps.Reload, name)
 			watched[name] = true
@@ -37,6 +37,9 @@ func (s *switcher) steps() Steps {
 	// A client of a socket that is back may start the service, after which systemd would refuse its new sockets.
 	slices.SortStableFunc(steps.StartFirst, firstIf(func(name string) bool { return !s.unit(name).is(".socket") || !s.States[name].runs() }))
 	steps.Stop, steps.StopLate = s.stops(ordered)
+	steps.BeforeStop = s.calledByStops(steps.StopLate)
+	steps.BeforeRestart = s.calledByStops(slices.Sorted(maps.Keys(restarting)))
+	maps.Copy(watched, restarting)
 	for _, name := range s.names {
 		if watched[name] && !s.gone[name] && !s.unit(name).is(".target", ".slice") {
 			steps.Watched = append(steps.Watched, name)
@@ -45,6 +48,26 @@ func (s *switcher) steps() Steps {
 	steps.NeedsReload = len(s.Unfinished.Changed) > 0 || slices.ContainsFunc(s.names, s.isRedefined)
 	steps.Unfinished = s.unfinished(steps)
 	return steps
+}
+
+// calledByStops returns the services that the stop commands of some units may start through a socket.
+func (s *switcher) calledByStops(names []string) (called []OnDemand) {
+	for _, service := range slices.Sorted(maps.Keys(s.triggers)) {
+		mayCall := func(name string) bool {
+			hasStopCommands := func(u *Unit) bool { return u != nil && u.hasStopCommands() }
+			runsCommands := hasStopCommands(s.Before.Unit(name)) || hasStopCommands(s.After.Unit(name))
+			return s.States[name].mayRun() && runsCommands && s.comesAfter(name, service)
+		}
+		if !slices.ContainsFunc(names, mayCall) {
+			continue
+		}
+		for _, trigger := range s.triggers[service] {
+			if s.unit(trigger).is(".socket") {
+				called = append(called, OnDemand{Service: service, Socket: trigger})
+			}
+		}
+	}
+	return called
 }
 
 // isRedefined reports whether systemd has to load a unit again.

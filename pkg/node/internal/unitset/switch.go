@@ -28,6 +28,9 @@ type Steps struct {
 	// Restart and Reload concern only a unit that runs.
 	Restart, Reload []string
 	Start           []string
+	// BeforeStop and BeforeRestart must run before those lists are queued, if their sockets listen. systemd delays the start of a
+	// service until the units that are ordered after it have stopped, so a stop command that calls it would wait for itself.
+	BeforeStop, BeforeRestart []OnDemand
 
 	// Gone are the units that are not to run afterwards, also those that have stopped or failed already.
 	Gone []string
@@ -38,6 +41,9 @@ type Steps struct {
 	// Unfinished is what to store until all steps are done.
 	Unfinished Unfinished
 }
+
+// OnDemand is a service, and a socket that starts it.
+type OnDemand struct{ Service, Socket string }
 
 // A switcher decides in this order: what is gone, what stops to start again, what restarts, and what starts.
 type switcher struct {

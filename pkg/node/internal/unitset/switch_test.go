@@ -288,6 +288,19 @@ func show(states map[string]State, patterns []string) map[string]State {
 	return shown
 }
 
+func TestTheEngineRunsBeforeAContainersUnitStops(t *testing.T) {
+	present := files{"q/a.container": container + enabled, "web.service": daemon + "|[Unit]|After=docker.service", atBoot + "web.service": symlink}
+	stepsFor := func(changed files, state State) Steps {
+		states := map[string]State{"a.service": state, "web.service": state}
+		return Switch(Transition{Before: load(present, nil), After: load(present, changed), States: states})
+	}
+	engine := []OnDemand{{Service: "boxd.service", Socket: "boxd.socket"}}
+	assert.Equal(t, engine, stepsFor(files{"q/a.container": ""}, Active).BeforeStop)
+	assert.Equal(t, engine, stepsFor(files{"q/a.container": "[Container]|Image=app:2" + enabled}, Active).BeforeRestart)
+	assert.Empty(t, stepsFor(files{"q/a.container": ""}, Inactive).BeforeStop, "a unit that has stopped calls nothing")
+	assert.Empty(t, stepsFor(files{"web.service": ""}, Active).BeforeStop, "a unit without stop commands calls nothing")
+}
+
 // Both sets come from one generator, whatever units an earlier release has left in /run.
 func TestAnUnrelatedChangeConcernsNoUnit(t *testing.T) {
 	present := files{"q/a.container": container + enabled, "/run/systemd/generator/a.service": daemon}

@@ -22,6 +22,14 @@ func TestGeneratedUnits(t *testing.T) {
 	sequence.Run(t, sequence.Size{Seeds: 1, Steps: 14}, newWorld)
 }
 
+// The first repair rebinds the engine's sockets while it restarts a container. The second finds the engine stopped.
+func TestARepairStopsContainersWhileTheEngineIsDown(t *testing.T) {
+	sequence.Replay(t, newWorld, `
+		set a gena0:engine:wanted:unit:plain:1 gena3:container:instance:image:plain:1 gena4:container:wanted:unit:plain:1
+		repair a gena0:edit gena3:remove
+		repair a gena4:edit engine:stop`)
+}
+
 // own is the layer of the node's own config. The other layers are the groups a and b.
 const own = "own"
 
@@ -66,7 +74,7 @@ func (w *world) Next(random *rand.Rand) string {
 		for _, i := range items {
 			step += " " + i.name + ":" + pick(random, strings.Fields("nothing stop disable mask override edit remove"))
 		}
-		return step
+		return step + " engine:" + pick(random, strings.Fields("nothing nothing stop"))
 	}
 	return kind + " " + group + " " + formatItems(revised(random, group, items))
 }
@@ -108,7 +116,8 @@ func (w *world) Do(step string) error {
 
 func (w *world) violate(format string, args ...any) {
 	text := fmt.Sprintf("step %d: ", w.steps) + fmt.Sprintf(format, args...)
-	w.T.Log("violation in " + text)
+	journal, _ := w.node.Try("journalctl --boot --output=short-precise --lines=150") // the violation counts without it too
+	w.T.Log("violation in " + text + "\n" + journal)
 	w.violations = append(w.violations, text)
 }
 
@@ -207,6 +216,9 @@ func (w *world) repair(group string, drifts []string) {
 				w.drift(i, how)
 			}
 		}
+	}
+	if slices.Contains(drifts, "engine:stop") {
+		w.node.Run("systemctl stop boxd.path boxd.service")
 	}
 	if _, err := w.node.Try("nodectl apply --yes " + w.store(group, configOf(w.layers[group]...))); err != nil {
 		w.violate("drift is not repaired: %v", err)
