@@ -5,12 +5,12 @@ import (
 	"fmt"
 	"io/fs"
 	"os"
-	"path/filepath"
 	"strings"
 
 	"golang.org/x/crypto/ssh"
 
 	"github.com/corebox-os/corebox/pkg/base/account"
+	"github.com/corebox-os/corebox/pkg/base/realpath"
 )
 
 // This file has two extensions of OpenSSH's PROTOCOL that the library lacks. Without limits (section 4.8), a client
@@ -20,6 +20,7 @@ const (
 	extensionSuffix   = "@openssh.com"
 	limitsExtension   = "limits" + extensionSuffix
 	expandExtension   = "expand-path" + extensionSuffix
+	typeRealpath      = 16
 	typeName          = 104
 	typeExtendedReply = 201
 	maxData           = maxPacket - 1024 // of one read or write, which leaves space for the rest of its packet
@@ -40,8 +41,13 @@ func (f *filter) withOwnExtensions(version []byte) []byte {
 	return ssh.Marshal(struct{ Packet string }{packet})
 }
 
-// ownExtension returns the response to a request for one of them, or nil for any other request.
-func (f *filter) ownExtension(request []byte) []byte {
+// ownResponse returns the response to a request for one of them, or nil for any other request.
+// It also answers realpath, for which the library follows no symbolic link.
+func (f *filter) ownResponse(request []byte) func() []byte {
+	if request[lengthSize] == typeRealpath && f.Permits("realpath") {
+		path, _ := cutString(request[headerSize:])
+		return func() []byte { return pathReply(request, f.locate(path)) }
+	}
 	if request[lengthSize] != typeExtended {
 		return nil
 	}
@@ -51,10 +57,10 @@ func (f *filter) ownExtension(request []byte) []byte {
 	}
 	switch extension {
 	case limitsExtension:
-		return limitsReply(request)
+		return func() []byte { return limitsReply(request) }
 	case expandExtension:
 		path, _ := cutString(rest)
-		return f.expandReply(request, path)
+		return func() []byte { return f.expandReply(request, path) }
 	}
 	return nil
 }
@@ -72,26 +78,31 @@ func (f *filter) expandReply(request []byte, path string) []byte {
 	if err != nil {
 		return statusReply(request, err)
 	}
+	return pathReply(request, expanded)
+}
+
+func pathReply(request []byte, path string) []byte {
+	resolved, err := realpath.Resolve(path, realpath.ExistNothing)
+	if err != nil {
+		return statusReply(request, err)
+	}
 	return ssh.Marshal(struct {
 		Type           byte
 		ID, Count      uint32
 		Name, LongName string
 		Attributes     uint32 // none
-	}{Type: typeName, ID: binary.BigEndian.Uint32(request[lengthSize+1:]), Count: 1, Name: expanded, LongName: expanded})
+	}{Type: typeName, ID: binary.BigEndian.Uint32(request[lengthSize+1:]), Count: 1, Name: resolved, LongName: resolved})
 }
 
 // expand returns an absolute path. As in OpenSSH, a tilde without a name is the directory that the session starts in.
 func (f *filter) expand(path string) (string, error) {
-	if filepath.IsAbs(path) {
-		return filepath.Clean(path), nil
-	}
 	first, rest, _ := strings.Cut(path, "/")
 	name, hasTilde := strings.CutPrefix(first, "~")
 	switch {
 	case !hasTilde:
-		return filepath.Join(f.dir, path), nil
+		return f.locate(path), nil
 	case name == "":
-		return filepath.Join(f.dir, rest), nil
+		return f.dir + "/" + rest, nil
 	}
 	users, err := account.Read(os.DirFS("/"))
 	if err != nil { // as in most chroots
@@ -101,5 +112,5 @@ func (f *filter) expand(path string) (string, error) {
 	if err != nil {
 		return "", fmt.Errorf("the user %.40q: %w", name, fs.ErrNotExist)
 	}
-	return filepath.Join(user.Home, rest), nil
+	return user.Home + "/" + rest, nil
 }

@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"io"
 	"io/fs"
-	"path/filepath"
 	"slices"
 	"strings"
 	"sync"
@@ -26,6 +25,8 @@ const (
 	lengthSize = 4
 	headerSize = lengthSize + 1 + 4
 	maxPacket  = 256 << 10
+
+	keptOfResponse = 64 // enough for a handle
 )
 
 var requestNames = [...]string{
@@ -43,18 +44,21 @@ type filter struct {
 	buffer  []byte
 	pending []byte // what the library has yet to read of a request
 
+	appenders map[string]appender // by handle
+	opening   string              // the file that the last request opens for appending
+
 	hasGreeted bool // only Write uses it
 
 	mu         sync.Mutex
 	answered   *sync.Cond
 	unanswered int    // requests that the library has
-	header     []byte // of the response that is being written, until its length is known
+	response   []byte // the beginning of the last one
 	unwritten  int    // bytes of that response
 	failure    error  // of the output
 }
 
 func newFilter(s Session, dir string) *filter {
-	f := &filter{Session: s, dir: dir, log: io.Discard, buffer: make([]byte, lengthSize+maxPacket)}
+	f := &filter{Session: s, dir: dir, log: io.Discard, buffer: make([]byte, lengthSize+maxPacket), appenders: map[string]appender{}}
 	f.answered = sync.NewCond(&f.mu)
 	return f
 }
@@ -62,19 +66,23 @@ func newFilter(s Session, dir string) *filter {
 // Read gives the library the requests that are for it.
 func (f *filter) Read(p []byte) (int, error) {
 	for len(f.pending) == 0 {
+		if f.opening != "" {
+			f.noteAppender(f.opening)
+			f.opening = ""
+		}
 		packet, err := f.next()
 		if err != nil {
 			return 0, err
 		}
-		if reply := f.ownExtension(packet); reply != nil {
-			err = f.answer(func() []byte { return reply })
+		if respond := f.ownResponse(packet); respond != nil {
+			err = f.answer(respond)
 		} else if own := f.intercept(packet); own != nil {
 			err = f.answer(func() []byte { return statusReply(packet, own()) })
 		} else {
 			f.mu.Lock()
 			f.unanswered++
 			f.mu.Unlock()
-			f.pending = packet
+			f.pending, f.opening = f.withAbsolutePaths(packet), f.appendedPath(packet)
 		}
 		if err != nil {
 			return 0, err
@@ -104,27 +112,20 @@ func (f *filter) intercept(packet []byte) func() error {
 	if kind == typeInit {
 		return nil
 	}
-	name := ""
-	if kind >= typeOpen && kind < typeOpen+len(requestNames) {
-		name = requestNames[kind-typeOpen]
-	}
+	name := requestName(packet)
 	carriesData := name == "read" || name == "write"
 	if carriesData && f.Permits(name) {
-		return nil
+		return f.appending(packet)
 	}
 	first, rest := cutString(packet[headerSize:])
 	if kind == typeExtended {
-		name = strings.TrimSuffix(first, "@openssh.com")
 		first, rest = cutString(rest)
 	}
 	if !f.Permits(name) {
 		_, _ = fmt.Fprintf(f.log, "user %s: refused %.40q\n", f.User, name)
 		return func() error { return fs.ErrPermission }
 	}
-	path := first
-	if !filepath.IsAbs(path) {
-		path = filepath.Join(f.dir, path)
-	}
+	path := f.locate(first)
 	if !slices.Contains([]string{"close", "fstat", "fsetstat", "readdir", "stat", "lstat", "realpath"}, name) {
 		_, _ = fmt.Fprintf(f.log, "user %s: %.40q %q\n", f.User, name, path)
 	}
@@ -137,7 +138,20 @@ func (f *filter) intercept(packet []byte) func() error {
 	case name == "mkdir":
 		return func() error { return syscall.Mkdir(path, modeIn(rest)) }
 	}
-	return nil
+	return f.appending(packet)
+}
+
+// requestName returns the name that the options have for a request, or "".
+func requestName(packet []byte) string {
+	kind := int(packet[lengthSize])
+	if kind == typeExtended {
+		extension, _ := cutString(packet[headerSize:])
+		return strings.TrimSuffix(extension, extensionSuffix)
+	}
+	if kind >= typeOpen && kind < typeOpen+len(requestNames) {
+		return requestNames[kind-typeOpen]
+	}
+	return ""
 }
 
 func cutString(data []byte) (first string, rest []byte) {
@@ -172,14 +186,19 @@ func modeIn(attributes []byte) uint32 {
 func (f *filter) answer(do func() (response []byte)) error {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	for f.unanswered > 0 && f.failure == nil {
-		f.answered.Wait()
-	}
+	f.drain()
 	if f.failure != nil {
 		return f.failure
 	}
 	_, err := f.Out.Write(ssh.Marshal(struct{ Packet []byte }{do()}))
 	return err
+}
+
+// drain waits until the library has answered all requests. The caller holds mu.
+func (f *filter) drain() {
+	for f.unanswered > 0 && f.failure == nil {
+		f.answered.Wait()
+	}
 }
 
 func statusReply(packet []byte, err error) []byte {
@@ -215,13 +234,17 @@ func (f *filter) Write(p []byte) (int, error) {
 	f.failure = err
 	for len(p) > 0 {
 		if f.unwritten == 0 {
-			f.header, p = append(f.header, p[0]), p[1:]
-			if len(f.header) == lengthSize {
-				f.unwritten, f.header = int(binary.BigEndian.Uint32(f.header)), f.header[:0]
+			if len(f.response) >= lengthSize { // the next one begins
+				f.response = f.response[:0]
+			}
+			f.response, p = append(f.response, p[0]), p[1:]
+			if len(f.response) == lengthSize {
+				f.unwritten = int(binary.BigEndian.Uint32(f.response))
 			}
 			continue
 		}
 		part := min(len(p), f.unwritten)
+		f.response = append(f.response, p[:min(part, keptOfResponse-len(f.response))]...)
 		f.unwritten, p = f.unwritten-part, p[part:]
 		if f.unwritten == 0 {
 			f.unanswered--

@@ -36,6 +36,7 @@ func (s Session) Serve() error {
 		syscall.Umask(s.Umask)
 	}
 	f := newFilter(s, dir)
+	defer f.closeAppenders()
 	if s.Logs && s.ToStderr {
 		f.log = s.Err
 	} else if s.Logs {
