@@ -17,27 +17,44 @@ func (t Table) Nearest(name string) string {
 	return best
 }
 
-// harmful has the verbs and programs that stop, delete or overwrite something.
-const harmful = `apply cancel compaction dd del delete demote deploy deregister destroy disable disarm down drain forget groupdel halt
-install kill killall leave lock mkfs.ext4 mkswap move mv pause pkill poweroff prune reboot recover remove replace reset restart
-restore retire revert revoke revoke-permission revoke-role rm rmdir rmmod rollback scale shutdown stop swapoff truncate umount
-unload userdel withdraw`
+// harmful has the programs that stop, delete or overwrite something.
+const harmful = `dd groupdel halt install kill killall mkfs.ext4 mkswap mv pkill poweroff reboot reset rm rmdir rmmod shutdown
+swapoff truncate umount userdel`
 
-// NearestCommand is Nearest for a hint that somebody may follow unread. It returns a command that
-// stops or deletes only for a slip in typing that very name, and never for another word: who
-// types "top" or "report" wants to look.
+// reading has the verbs that only read. Any other verb counts as harmful, also one that is added later.
+const reading = `backups check cluster diff export get health help history list locks logins logs ls nodes problems ps report
+services show snapshots status top tree validate verify version watch`
+
+func isListed(name, list string) bool { return slices.Contains(strings.Fields(list), name) }
+
+// NearestCommand is Nearest for a hint that somebody may follow unread. It returns a program that
+// stops or deletes only for a slip in typing that very name, and never for another word.
 func (t Table) NearestCommand(name string) string {
-	isUnsafe := func(a Applet) bool { return slices.Contains(strings.Fields(harmful), a.Name) && !isSlip(name, a.Name) }
+	isUnsafe := func(a Applet) bool { return isListed(a.Name, harmful) && !isSlip(name, a.Name) }
 	return slices.DeleteFunc(slices.Clone(t), isUnsafe).Nearest(name)
 }
 
-// isSlip reports whether typed is name with a letter left out, repeated or swapped, after the first two.
+// NearestVerb is NearestCommand for the verbs of one program: who types "top", "get" or "stat" wants to look.
+func (t Table) NearestVerb(name string) string {
+	for _, a := range t {
+		if len(name) >= 3 && strings.HasPrefix(a.Name, name) && isListed(a.Name, reading) {
+			return a.Name
+		}
+	}
+	isUnsafe := func(a Applet) bool { return !isListed(a.Name, reading) && !isSlip(name, a.Name) }
+	return slices.DeleteFunc(slices.Clone(t), isUnsafe).Nearest(name)
+}
+
+// isSlip reports whether typed is name with a letter left out, doubled or swapped, after the first two.
 func isSlip(typed, name string) bool {
 	if len(name) < 3 || !strings.HasPrefix(typed, name[:2]) || distance(typed, name) != 1 {
 		return false
 	}
-	if len(typed) != len(name) {
-		return strings.Trim(typed, name) == ""
+	switch {
+	case len(typed) < len(name):
+		return true
+	case len(typed) > len(name): // a plural, such as "restarts", asks for a list
+		return slices.Equal(slices.Compact([]byte(typed)), slices.Compact([]byte(name)))
 	}
 	return slices.Equal(slices.Sorted(slices.Values([]byte(typed))), slices.Sorted(slices.Values([]byte(name))))
 }

@@ -104,7 +104,7 @@ func noVerb(ctx *ucli.Context, commands []*ucli.Command) error {
 		}
 	}
 	hint := fmt.Sprintf("'%s --help' lists the commands", name)
-	if near := table.NearestCommand(ctx.Args().First()); near != "" {
+	if near := table.NearestVerb(ctx.Args().First()); near != "" {
 		hint = fmt.Sprintf("did you mean '%s %s'?", name, near)
 	}
 	return cli.Usagef("unknown command %s: %s", ctx.Args().First(), hint)
