@@ -62,3 +62,21 @@ func TestABondsMemberLosesItsAddressesWithAWarning(t *testing.T) {
 	require.Contains(t, files["eth0.network"], "DHCP=no")
 	require.Contains(t, files["b.network"], "DHCP=ipv4")
 }
+
+func TestARouteOutsideOfTheInterfacesGetsOneOfItsFamily(t *testing.T) {
+	const cards = `version: 1
+config:
+- {type: physical, name: eth0, subnets: [{type: %s}]}
+- {type: physical, name: eth1, subnets: [{type: %s}]}
+- {type: route, destination: default, gateway: "%s"}`
+	for _, c := range []struct{ first, second, gateway string }{
+		{"dhcp4", "static, address: '2001:db8::5/64'", "fe80::1"},
+		{"dhcp4", "dhcp6", "2001:db8::1"},
+		{"dhcp6", "dhcp4", "192.0.2.1"},
+		{"dhcp6", "static, address: 198.51.100.5/32", "192.0.2.1"},
+		{"static, address: 198.51.100.5/24", "dhcp4", "192.0.2.1"},
+	} {
+		files, report := render("", fmt.Sprintf(cards, c.first, c.second, c.gateway), nil)
+		require.Contains(t, files["eth1.network"], "Gateway="+c.gateway, "%v\n%s", c, report)
+	}
+}

@@ -280,11 +280,23 @@ func (r reader) v1GlobalRoute(n *node) {
 		r.Errorf(n.At, "cannot tell which interface this route uses; move it to the routes of a subnet")
 		return
 	}
-	chosen := links[max(0, slices.IndexFunc(links, func(l *link) bool { return l.dhcp4 || l.dhcp6 }))]
+	chosen := slices.MaxFunc(links, func(a, b *link) int { return cmp.Compare(a.fitness(entry), b.fitness(entry)) })
 	if len(links) > 1 {
 		r.Warnf(n.At, "this route uses %s; to choose the interface, move it to the routes of a subnet", chosen.id)
 	}
 	r.addRoute(chosen, n.At, entry)
+}
+
+// fitness ranks a link for a route whose gateway is in no static subnet: first DHCP of its family, then an address of that family.
+func (l *link) fitness(entry route) int {
+	is4 := entry.to.Addr().Is4()
+	switch {
+	case is4 && l.dhcp4, !is4 && l.dhcp6:
+		return 2
+	case slices.ContainsFunc(l.addresses, func(a address) bool { return a.Addr().Is4() == is4 }):
+		return 1
+	}
+	return 0
 }
 
 func (r reader) v1Nameserver(n *node) {
