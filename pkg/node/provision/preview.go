@@ -11,7 +11,7 @@ import (
 // as one text. It knows no cards, so it cannot tell whether they exist.
 func PreviewNetwork(d Document) (string, *document.Report) {
 	report := new(document.Report)
-	root := document.Parse(d.Name, document.Normalize(d.Text), report)
+	root := document.ParseLastWins(d.Name, document.Normalize(d.Text), report)
 	read := network.FromCloudInit
 	if root.Get("links") != nil {
 		read = network.FromOpenStack

@@ -36,7 +36,7 @@ func (d Data) HasNetwork() bool { return d.network != nil }
 func (d *Data) setNetwork(name string, text []byte, read func(*document.Node, *document.Report) *network.Config) {
 	if len(bytes.TrimSpace(text)) > 0 {
 		d.network = func(report *document.Report) *network.Config {
-			return read(document.Parse(name, document.Normalize(text), report), report)
+			return read(document.ParseLastWins(name, document.Normalize(text), report), report)
 		}
 	}
 }

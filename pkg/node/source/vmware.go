@@ -148,7 +148,7 @@ func (d *Data) readVMwareMetadata(text []byte) error {
 			if err != nil {
 				report.Errorf(described.At, "%v", err)
 			}
-			return network.FromCloudInit(document.Parse("guestinfo/metadata[network]", document.Normalize(text), report), report)
+			return network.FromCloudInit(document.ParseLastWins("guestinfo/metadata[network]", document.Normalize(text), report), report)
 		}
 	}
 	return nil

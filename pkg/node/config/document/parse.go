@@ -3,6 +3,7 @@ package document
 import (
 	"bytes"
 	"encoding/binary"
+	"slices"
 	"unicode/utf16"
 	"unicode/utf8"
 )
@@ -26,7 +27,16 @@ func Normalize(text []byte) []byte {
 // Parse reads normalized text: JSON if it begins with a brace, else YAML. It returns nil if
 // the syntax is wrong or a limit is exceeded.
 func Parse(file string, text []byte, report *Report) *Node {
-	p := &parser{Report: report, text: text, cursor: Start(file)}
+	return (&parser{Report: report, text: text, cursor: Start(file)}).document()
+}
+
+// ParseLastWins is Parse for a file that was written for cloud-init, which takes the last value of a repeated key.
+func ParseLastWins(file string, text []byte, report *Report) *Node {
+	return (&parser{Report: report, text: text, cursor: Start(file), lastWins: true}).document()
+}
+
+func (p *parser) document() *Node {
+	text := p.text
 	for i := 0; i < len(text); {
 		r, size := utf8.DecodeRune(text[i:])
 		if r == utf8.RuneError && size == 1 {
@@ -52,6 +62,7 @@ type parser struct {
 	cursor      Position // of offset
 	nodes, size int
 	stopped     bool
+	lastWins    bool
 }
 
 // advance moves the cursor forward to a byte offset.
@@ -100,6 +111,9 @@ func (p *parser) unique(n *Node, inherited []*Node) {
 		if first := seen[child.Name]; first == nil {
 			seen[child.Name] = child
 			n.Children = append(n.Children, child)
+		} else if i < len(own) && p.lastWins {
+			p.Warnf(first.At, "has no effect: line %d repeats the key", child.At.Line)
+			n.Children[slices.Index(n.Children, first)], seen[child.Name] = child, child
 		} else if i < len(own) {
 			p.Errorf(child.At, "duplicate key; the first is on line %d", first.At.Line)
 		}
