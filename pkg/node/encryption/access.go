@@ -36,7 +36,7 @@ func (Host) ReadAccess() (Access, error) {
 	id, _ := os.ReadFile("/etc/machine-id") // init makes one
 	return Access{
 		MachineID: strings.TrimSpace(string(id)), Keys: withoutComments(string(keys)),
-		Network: publicNetwork(os.DirFS("/etc/systemd/network")), NoRescue: exists("/etc/corebox/no-rescue"),
+		Network: PublicNetwork(os.DirFS("/etc/systemd/network")), NoRescue: exists("/etc/corebox/no-rescue"),
 	}, nil
 }
 
@@ -51,8 +51,8 @@ func withoutComments(text string) string {
 	return kept.String()
 }
 
-// publicNetwork returns networkd's files, except those with a key or a password in them.
-func publicNetwork(dir fs.FS) map[string]string {
+// PublicNetwork returns networkd's files, except those with a key or a password in them.
+func PublicNetwork(dir fs.FS) map[string]string {
 	files := map[string]string{}
 	for _, pattern := range []string{"*.network", "*.netdev", "*.link", "*.d/*.conf"} {
 		names, _ := fs.Glob(dir, pattern) // the pattern is valid

@@ -26,7 +26,7 @@ func TestNetworkSecretsStayOutOfTheHeader(t *testing.T) {
 		dir[name] = &fstest.MapFile{Data: []byte(text)}
 	}
 	want := map[string]string{"1.network": "[Match]\nName=keystone0\n", "1.network.d/a.conf": "[Network]\nAddress=10.0.0.2/24\n"}
-	if got := publicNetwork(dir); !maps.Equal(got, want) {
+	if got := PublicNetwork(dir); !maps.Equal(got, want) {
 		t.Errorf("got %q", got)
 	}
 }

@@ -39,9 +39,7 @@ func GeneratedKeys(root string) (keys []GeneratedKey, err error) {
 	}
 	var failures []error
 	for _, v := range volumes {
-		isOwners := slices.ContainsFunc(storage.Luks, func(l types.Luks) bool {
-			return l.Name == v.Name && l.KeyFile.Source != nil && *l.KeyFile.Source != ""
-		})
+		isOwners := slices.ContainsFunc(storage.Luks, func(l types.Luks) bool { return l.Name == v.Name && disks.HasKeyFile(l) })
 		if isOwners {
 			continue
 		}

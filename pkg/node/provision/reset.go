@@ -5,6 +5,7 @@ package provision
 import (
 	"context"
 	"fmt"
+	"os"
 	"slices"
 	"strings"
 
@@ -12,6 +13,9 @@ import (
 
 	"github.com/corebox-os/corebox/pkg/disk/mirror"
 	"github.com/corebox-os/corebox/pkg/disk/sealed/handover"
+	"github.com/corebox-os/corebox/pkg/node/config"
+	"github.com/corebox-os/corebox/pkg/node/encryption"
+	"github.com/corebox-os/corebox/pkg/node/internal/disks"
 )
 
 // Reset reboots into a first boot, which erases STATE. Call CheckReset first. A forced one goes on if STATE is
@@ -51,7 +55,7 @@ func (n *Node) resetEncrypted() error {
 // first gives the installer's seed the present administrators.
 func (n *Node) CheckReset(ctx context.Context) (harms []string, err error) {
 	if n.exists(stateLost) {
-		return nil, nil
+		return n.checkLockedReset(ctx)
 	}
 	storage, err := n.appliedStorage()
 	if err != nil {
@@ -62,10 +66,43 @@ func (n *Node) CheckReset(ctx context.Context) (harms []string, err error) {
 		return harms, nil
 	}
 	returning, err := n.keysThatReturn(ctx)
-	for _, line := range returning {
+	return append(harms, describeReturning(returning)...), err
+}
+
+func describeReturning(keys []string) (harms []string) {
+	for _, line := range keys {
 		harms = append(harms, "an SSH key that was removed here comes back, unless you remove it from the config source too: "+line)
 	}
-	return harms, err
+	return harms
+}
+
+// checkLockedReset cannot read STATE. It takes the disks from the config source, and any key that the header lacks for a removed one.
+func (n *Node) checkLockedReset(ctx context.Context) (harms []string, err error) {
+	if !n.exists(handover.PartitionLink) { // Reset refuses
+		return nil, nil
+	}
+	data, err := n.Host.Find(ctx)
+	if err != nil {
+		return nil, fmt.Errorf("cannot read the config source: %w", err)
+	}
+	c := loadOffline(config.WithVendorData(data.Config, data.Vendor))
+	harms = lostDisks(c.Storage)
+	present := n.headerKeys()
+	if len(present) == 0 { // the reset is then the way back in
+		return harms, nil
+	}
+	isRemoved := func(key string) bool {
+		return !slices.ContainsFunc(present, func(line string) bool { return keyOf(line) == key })
+	}
+	returning, err := n.offeredKeys(ctx, isRemoved)
+	if err == nil && len(returning) > 0 {
+		access := encryption.Access{Keys: strings.Join(present, "\n"), Network: encryption.PublicNetwork(os.DirFS(n.path(n.headerFile("/etc/systemd/network"))))}
+		if err := n.renewSeed(access, c); err != nil {
+			return harms, err
+		}
+		returning, err = n.offeredKeys(ctx, isRemoved)
+	}
+	return append(harms, describeReturning(returning)...), err
 }
 
 // lostDisks names what a second first boot loses of the disks that the first has set up.
@@ -80,7 +117,7 @@ func lostDisks(s types.Storage) (harms []string) {
 		switch {
 		case isSet(v.WipeVolume):
 			harms = append(harms, "the config's wipe_volume erases the encrypted volume "+v.Name+" again")
-		case v.KeyFile.Source == nil:
+		case !disks.HasKeyFile(v):
 			harms = append(harms, fmt.Sprintf("the encrypted volume %s is lost with its key, unless you have a copy of %s/%[1]s", v.Name, keysDir))
 		}
 	}
@@ -104,14 +141,26 @@ func (n *Node) keysThatReturn(ctx context.Context) ([]string, error) {
 		return nil, err
 	}
 	if strings.TrimSpace(access.Keys) != "" {
-		wanted := n.appliedConfig().Encryption
-		if err := n.replaceSeed(seedFor(access, wanted != nil && wanted.Discard)); err != nil {
-			return nil, fmt.Errorf("cannot update the config on the ESP: %w", err)
+		if err := n.renewSeed(access, n.appliedConfig()); err != nil {
+			return nil, err
 		}
 	}
+	return n.offeredKeys(ctx, func(key string) bool { return slices.Contains(note.Removed, key) })
+}
+
+// renewSeed gives the installer's seed, if there is one, the present administrators.
+func (n *Node) renewSeed(access encryption.Access, c *config.Config) error {
+	if err := n.replaceSeed(seedFor(access, c.Encryption != nil && c.Encryption.Discard)); err != nil {
+		return fmt.Errorf("cannot update the config on the ESP: %w", err)
+	}
+	return nil
+}
+
+// offeredKeys returns some of the lines that the config source gives to administrators. isWanted takes a result of keyOf.
+func (n *Node) offeredKeys(ctx context.Context, isWanted func(key string) bool) ([]string, error) {
 	offered, err := n.Host.AdminKeys(ctx)
 	if err != nil {
 		return nil, fmt.Errorf("cannot read the config source: %w", err)
 	}
-	return slices.DeleteFunc(offered, func(line string) bool { return !slices.Contains(note.Removed, keyOf(line)) }), nil
+	return slices.DeleteFunc(offered, func(line string) bool { return !isWanted(keyOf(line)) }), nil
 }

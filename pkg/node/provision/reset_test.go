@@ -196,6 +196,7 @@ func TestWhichDisksAResetWouldLose(t *testing.T) {
 		"disks: [{device: /dev/sdb, wipe_table: true}]":                          "wipe_table erases /dev/sdb",
 		"luks: [{name: data, device: /dev/sdb}]":                                 keysDir + "/data",
 		"luks: [{name: data, device: /dev/sdb, key_file: {inline: a}}]":          "",
+		"luks: [{name: data, device: /dev/sdb, key_file: {source: ''}}]":         keysDir + "/data",
 		"luks: [{name: data, device: /dev/sdb, wipe_volume: true}]":              "wipe_volume erases",
 	} {
 		n := newNode(t)
@@ -209,4 +210,36 @@ func TestWhichDisksAResetWouldLose(t *testing.T) {
 		require.Equal(t, want != "", len(harms) > 0, storage)
 		require.Equal(t, want != "", slices.ContainsFunc(harms, func(harm string) bool { return strings.Contains(harm, want) }), storage)
 	}
+}
+
+func TestALockedNodeChecksItsReset(t *testing.T) {
+	const header = handover.AccessDir + "/" + handover.AccessEtc
+	n, f := withTPM(t, handover.PartitionLink, handover.LockedFile, stateLost)
+	harms := func() string {
+		all, err := n.CheckReset(t.Context())
+		require.NoError(t, err)
+		return strings.Join(all, "\n")
+	}
+	n.must(n.boot(butane + "boot_device: {luks: {tpm2: true, discard: true}}\n" + withAdmin))
+	require.Empty(t, harms(), "without keys in the header, the reset is the way back in")
+	n.write(header+"/ssh/authorized_keys.d/core", publicKey+" renamed\n")
+	require.Empty(t, harms())
+	f.expect(t, "")
+
+	n.write(header+"/ssh/authorized_keys.d/core", keyNamed("later")+"\n")
+	n.write(header+"/systemd/network/2.network", "[Match]\nName=eth2\n")
+	require.Contains(t, harms(), publicKey, "a source that the node cannot change")
+
+	n.replaceSeed = func(config []byte) error {
+		n.drive.Config = config
+		return nil
+	}
+	require.Empty(t, harms(), "the installer's seed")
+	seed := loadOffline(n.drive.Config)
+	require.Equal(t, keyNamed("later")+"\n", adminKeys(seed))
+	require.True(t, seed.Encryption.Discard)
+	require.Equal(t, "/etc/systemd/network/2.network", seed.Storage.Files[0].Path)
+
+	n.drive.Config = []byte(butane + "storage: {disks: [{device: /dev/sdb, wipe_table: true}]}")
+	require.Contains(t, harms(), "wipe_table erases /dev/sdb")
 }

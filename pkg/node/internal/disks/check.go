@@ -133,7 +133,7 @@ func namesState(device string) bool {
 // an encrypted volume that cannot be an existing one.
 func isNew(s types.Storage, device string) bool {
 	if l, found := luksEntry(s, device); found {
-		return value(l.WipeVolume) || !hasKeyFile(l)
+		return value(l.WipeVolume) || !HasKeyFile(l)
 	}
 	for _, d := range s.Disks {
 		for _, p := range d.Partitions {

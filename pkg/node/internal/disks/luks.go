@@ -43,7 +43,7 @@ func (w *Work) VolumeError() error { return w.volumeError }
 
 // surveyEncrypted takes the key of the config, or else one that an interrupted boot generated.
 func (w *Work) surveyEncrypted(v *encrypted) error {
-	if !hasKeyFile(v.Luks) {
+	if !HasKeyFile(v.Luks) {
 		stored, err := os.ReadFile(w.host.keyFile(v.Name))
 		if err != nil && !errors.Is(err, fs.ErrNotExist) {
 			return err
@@ -176,7 +176,7 @@ func (v *encrypted) write(d *disk.Disk) error {
 	}
 	err := luks.Format(d, d.Size, v.key, luks.Options{
 		UUID: guidOr(v.UUID, randomGUID()).String(), Label: value(v.Label), Discard: value(v.Discard),
-		SectorSize: encryptionSector(d), RandomKey: !hasKeyFile(v.Luks),
+		SectorSize: encryptionSector(d), RandomKey: !HasKeyFile(v.Luks),
 	})
 	if err != nil {
 		return err

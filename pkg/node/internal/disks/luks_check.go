@@ -30,7 +30,8 @@ func luksEntry(s types.Storage, device string) (types.Luks, bool) {
 	return s.Luks[i], true
 }
 
-func hasKeyFile(l types.Luks) bool { return value(l.KeyFile.Source) != "" }
+// HasKeyFile is false if the node generates the key of a volume.
+func HasKeyFile(l types.Luks) bool { return value(l.KeyFile.Source) != "" }
 
 // checkLUKS checks the entry of storage.luks at an index.
 func checkLUKS(at locator, s types.Storage, index int, report *document.Report) {
