@@ -128,11 +128,19 @@ func send(ctx context.Context, request *http.Request) error {
 	if refusal := refusalIn(body); refusal != "" {
 		return fmt.Errorf("%s %s", request.URL.Host, refusal)
 	}
+	if request.Method == http.MethodGet && isWebPage(body) { // any dashboard or login page answers a GET
+		return fmt.Errorf("%s responds with a web page, so this is not the URL that a monitor gives for pings", request.URL.Host)
+	}
 	return nil
 }
 
+func isWebPage(body []byte) bool {
+	text := strings.ToLower(string(body))
+	return strings.Contains(text, "<!doctype html") || strings.Contains(text, "<html")
+}
+
 // refusalIn returns what a receiver means by a body that refuses the request despite the status 200, or "".
-// The two texts are part of the pinging API of Healthchecks. Uptime Kuma and Slack have the field "ok".
+// The two texts are part of the pinging API of Healthchecks. Uptime Kuma and Slack have the field "ok", DingTalk and WeCom "errcode".
 func refusalIn(body []byte) string {
 	switch strings.TrimSpace(string(body)) {
 	case "OK (not found)":
@@ -140,8 +148,11 @@ func refusalIn(body []byte) string {
 	case "OK (rate limited)":
 		return "has ignored the request, because it gets too many"
 	}
-	var result struct{ OK *bool }
-	if json.Unmarshal(body, &result) == nil && result.OK != nil && !*result.OK {
+	result := struct {
+		OK      bool
+		Errcode int
+	}{OK: true}
+	if json.Unmarshal(body, &result) == nil && (!result.OK || result.Errcode != 0) {
 		return "has refused the request"
 	}
 	return ""

@@ -20,6 +20,8 @@ func TestARefusalWithTheStatus200IsAFailure(t *testing.T) {
 		"<p>OK (not found)</p>":         "",
 		"OK (not found)":                "has no check with this URL",
 		"OK (not found)\r\n":            "has no check with this URL",
+		`{"errcode": 0}`:                "",
+		`{"errcode": 300005}`:           "has refused the request",
 		"OK (rate limited)":             "gets too many",
 		`{"ok":false, "msg":"hunter2"}`: "has refused the request",
 	} {
@@ -35,4 +37,14 @@ func TestARefusalWithTheStatus200IsAFailure(t *testing.T) {
 			require.NotContains(t, err.Error(), "hunter2")
 		}
 	}
+}
+
+func TestAWebPageIsNoMonitor(t *testing.T) {
+	site := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
+		_, _ = io.WriteString(w, "\n<!DOCTYPE html><title>Sign in</title>")
+	}))
+	t.Cleanup(site.Close)
+	s := notifyconf.Settings{Heartbeat: site.URL, Webhook: site.URL}
+	require.ErrorContains(t, beat(t.Context(), s), "a web page")
+	require.NoError(t, post(t.Context(), s, "text"), "a form may thank for a message")
 }
