@@ -1,6 +1,7 @@
 package project
 
 import (
+	"bytes"
 	"encoding/base64"
 	"encoding/json"
 	"errors"
@@ -18,7 +19,7 @@ type Login struct {
 }
 
 // ErrNoPassword means that a Docker config.json names a registry, and lacks its password.
-var ErrNoPassword = errors.New("has no password, because 'docker login' has given that to a credential helper, which the nodes lack; " +
+var ErrNoPassword = errors.New("has no password, because 'docker login' has failed, or has given that to a credential helper, which the nodes lack; " +
 	"log in as docs/applications.md shows, and set the secret again")
 
 // A dockerConfig is the part of Docker's config.json that is about logins.
@@ -27,27 +28,36 @@ type dockerConfig struct {
 		Login
 		Auth []byte // USER:PASSWORD, in base64
 	}
-	CredsStore  string
 	CredHelpers map[string]string // by registry
 }
 
 // FindLogin returns the zero value if a Docker config.json has nothing for an image's registry.
 // The image's name must be fully qualified.
 func FindLogin(config []byte, image string) (Login, error) {
-	var file dockerConfig
-	if json.Unmarshal(config, &file) != nil || len(file.Auths)+len(file.CredHelpers) == 0 { // the error may quote a password
-		return Login{}, errors.New(`it is no Docker config.json with "auths"`)
+	file, err := parseDockerConfig(config)
+	if err != nil {
+		return Login{}, err
 	}
 	return file.login(registryHost(image))
 }
 
-// LoginsWithoutPassword returns the registries for which FindLogin would return ErrNoPassword, if
-// a text is a Docker config.json that names a credential helper.
-func LoginsWithoutPassword(config []byte) (hosts []string) {
+// parseDockerConfig does not pass the decoder's error on, which may quote a password.
+func parseDockerConfig(text []byte) (dockerConfig, error) {
 	var file dockerConfig
-	if json.Unmarshal(config, &file) != nil || file.CredsStore == "" && len(file.CredHelpers) == 0 {
-		return nil
+	err := json.Unmarshal(bytes.TrimPrefix(text, []byte("\ufeff")), &file)
+	if _, isBase64 := errors.AsType[base64.CorruptInputError](err); isBase64 {
+		return dockerConfig{}, errors.New(`an "auth" in it is not USER:PASSWORD in base64`)
 	}
+	if err != nil || len(file.Auths)+len(file.CredHelpers) == 0 {
+		return dockerConfig{}, errors.New(`it is no Docker config.json with "auths"`)
+	}
+	return file, nil
+}
+
+// LoginsWithoutPassword returns the registries for which FindLogin would return ErrNoPassword, if
+// a text is a Docker config.json.
+func LoginsWithoutPassword(config []byte) (hosts []string) {
+	file, _ := parseDockerConfig(config) // any other text has no hosts
 	for _, host := range file.hosts() {
 		if _, err := file.login(host); err != nil {
 			hosts = append(hosts, host)

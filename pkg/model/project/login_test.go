@@ -10,6 +10,8 @@ func TestALoginThatACredentialHelperHasIsNoLogin(t *testing.T) {
 	for _, config := range []string{
 		`{"auths": {"r.example": {}}, "credsStore": "osxkeychain"}`,
 		`{"auths": {"https://r.example/v2/": {"auth": ""}, "other.example": {"auth": "YTpi"}}, "credsStore": "desktop"}`,
+		`{"auths": {"r.example": {}}}`,
+		"\ufeff" + `{"auths": {"r.example": {}}}` + "\r\n",
 		`{"credHelpers": {"r.example": "ecr-login"}}`,
 	} {
 		_, err := FindLogin([]byte(config), "r.example/a")
@@ -28,4 +30,9 @@ func TestAnEmptyEntryDoesNotHideAPassword(t *testing.T) {
 	require.Equal(t, Login{Username: "a", Password: "b"}, login)
 	require.Empty(t, LoginsWithoutPassword(config))
 	require.Empty(t, LoginsWithoutPassword([]byte("a password")))
+}
+
+func TestALoginInClearIsExplained(t *testing.T) {
+	_, err := FindLogin([]byte(`{"auths": {"r.example": {"auth": "ann:hunter2"}}}`), "r.example/a")
+	require.EqualError(t, err, `an "auth" in it is not USER:PASSWORD in base64`)
 }
