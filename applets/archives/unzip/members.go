@@ -63,9 +63,8 @@ func withMembers(operands, excluded []string, use func([]*zip.File) error) error
 
 // hasUnixMode reports whether a member has permissions of its own. Info-ZIP applies the umask only to the others.
 func hasUnixMode(member *zip.File) bool {
-	const unix, macOS = 3, 19 // section 4.4.2 of APPNOTE.TXT
-	creator := member.CreatorVersion >> 8
-	return creator == unix || creator == macOS
+	const unix = 3 // section 4.4.2 of APPNOTE.TXT
+	return member.CreatorVersion>>8 == unix
 }
 
 // modified returns a member's time in whole seconds. The library calls the time of MS-DOS UTC, which is local time.

@@ -83,6 +83,20 @@ func fromMode(mode fs.FileMode) []entry {
 	return []entry{{tagOwner, bits >> 6, noID}, {tagOwningGroup, bits >> 3 & 7, noID}, {tagOthers, bits & 7, noID}}
 }
 
+// plain returns the entries that a mode has. The owning group keeps only what the mask has let it do.
+func plain(list []entry) (kept []entry) {
+	mask := slices.IndexFunc(list, func(e entry) bool { return e.Tag == tagMask })
+	for _, e := range list {
+		if e.Tag == tagOwningGroup && mask >= 0 {
+			e.Permissions &= list[mask].Permissions
+		}
+		if e.Tag == tagOwner || e.Tag == tagOwningGroup || e.Tag == tagOthers {
+			kept = append(kept, e)
+		}
+	}
+	return kept
+}
+
 // withMask sorts a list, and gives it the mask that takes nothing from its entries.
 func withMask(list []entry) []entry {
 	const plainEntries = 3 // a list of no more is the file's mode

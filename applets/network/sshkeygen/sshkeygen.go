@@ -6,6 +6,7 @@ import (
 	"cmp"
 	"os"
 	"path/filepath"
+	"strings"
 
 	"github.com/corebox-os/corebox/pkg/base/cli"
 )
@@ -50,6 +51,7 @@ func Main(c *cli.Call) error {
 	if len(operands) > 0 {
 		return cli.Usagef("unexpected operand %s; name a file with -f", operands[0])
 	}
+	t.kind = strings.ToLower(t.kind)
 	return action()
 }
 
