@@ -19,14 +19,14 @@ func (p *planner) lintQuadlets() {
 	files, unread := p.parseQuadlets()
 	services, err := quadlet.Convert(files)
 	for {
-		more := p.quadletsOnNode(failures(err), files)
+		more := p.quadletsOnNode(quadlet.Failures(err), files)
 		if len(more) == 0 {
 			break
 		}
 		files = append(files, more...)
 		services, err = quadlet.Convert(files)
 	}
-	for _, failure := range failures(err) {
+	for _, failure := range quadlet.Failures(err) {
 		if at, ours := p.origin[failure.Path]; ours && !unread[failure.Path] {
 			p.reportQuadlet(at, failure)
 		}
@@ -165,17 +165,6 @@ func (p *planner) lintQuadletUnit(name string) {
 	for _, problem := range systemdconf.Check(systemdconf.Manager, passed, sections) {
 		p.Warnf(at, "%s:%d: %s", path.Base(name), problem.Line, problem.Text)
 	}
-}
-
-func failures(joined error) (list []quadlet.FileError) {
-	if all, ok := joined.(interface{ Unwrap() []error }); ok {
-		for _, err := range all.Unwrap() {
-			if failure, ok := errors.AsType[quadlet.FileError](err); ok {
-				list = append(list, failure)
-			}
-		}
-	}
-	return list
 }
 
 // quadletsOnNode returns the missing files that the node has from elsewhere, such as another config.

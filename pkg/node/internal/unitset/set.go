@@ -4,6 +4,7 @@
 package unitset
 
 import (
+	"errors"
 	"io/fs"
 	"maps"
 	"path"
@@ -26,6 +27,7 @@ type Set struct {
 	dropIns   map[string][]string        // by the name of the directory without ".d", the strongest first
 	links     map[string]map[string]link // by the name of a directory such as a.target.wants, and then of the link
 	guarded   group                      // by a lock
+	lacks     map[string]string          // by the path of a Quadlet file, another one that it names and that does not exist
 	units     map[string]*Unit           // remembers Unit
 	timed     group                      // remembers IsTimed
 	names     []string                   // remembers Names
@@ -55,7 +57,7 @@ func (s *Set) With(changes []change.Change) *Set { return loadFrom(s.tree.disk, 
 func loadFrom(d disk, changes []change.Change) *Set {
 	s := &Set{
 		tree: newTree(d, changes), fragments: map[string]fragment{}, aliases: map[string]string{}, ofOS: group{},
-		dropIns: map[string][]string{}, links: map[string]map[string]link{}, guarded: group{}, units: map[string]*Unit{},
+		dropIns: map[string][]string{}, links: map[string]map[string]link{}, guarded: group{}, lacks: map[string]string{}, units: map[string]*Unit{},
 	}
 	// The order is that of systemd.unit(5), the strongest first.
 	for _, dir := range []string{"/etc/systemd/system.control", "/run/systemd/system.control", "/etc/systemd/system", "/run/systemd/system"} {
@@ -134,7 +136,12 @@ func (s *Set) addLink(dir, name string, l link) {
 func (s *Set) generateQuadlets() {
 	// The plan has reported a file of a config that is invalid, and the generator skips it too.
 	files, _, _ := quadlet.Read(s.tree, filepath.SplitList(quadlet.SearchPath))
-	services, _ := quadlet.Convert(files)
+	services, err := quadlet.Convert(files)
+	for _, failure := range quadlet.Failures(err) {
+		if missing, ok := errors.AsType[quadlet.MissingError](failure); ok {
+			s.lacks[failure.Path] = missing.Name
+		}
+	}
 	sources := map[string][]string{}
 	for _, f := range files {
 		sources[f.Path] = f.Paths()
@@ -149,6 +156,16 @@ func (s *Set) generateQuadlets() {
 			}
 		}
 	}
+}
+
+// generatesFrom reports whether a unit is generated from a file.
+func (s *Set) generatesFrom(file string) bool {
+	for _, f := range s.fragments {
+		if f.isGenerated && slices.Contains(f.files, file) {
+			return true
+		}
+	}
+	return false
 }
 
 // resolve returns the real name of a unit that may be an alias.

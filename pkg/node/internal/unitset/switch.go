@@ -65,6 +65,7 @@ func Switch(t Transition) Steps {
 		return Steps{}
 	}
 	s := newSwitcher(t, concerned)
+	s.checkReferences()
 	s.findGone()
 	for _, name := range s.names {
 		if s.isChanged(name) && !s.gone[name] {
@@ -162,6 +163,15 @@ func (s *switcher) mayStop(name string) bool {
 func (s *switcher) mayFollow(dependent, name string) bool {
 	isAbove := s.unit(dependent).IsOS && !s.unit(name).IsOS
 	return !isAbove && s.obstacle(dependent) == "" && !s.isRunningJob(dependent)
+}
+
+// checkReferences refuses to remove a Quadlet file that one which stays still names. Its service would vanish unasked.
+func (s *switcher) checkReferences() {
+	for _, file := range slices.Sorted(maps.Keys(s.After.lacks)) {
+		if s.Before.generatesFrom(file) {
+			s.refusals = append(s.refusals, fmt.Sprintf("%s needs %s, which would be gone; change or remove that file first", file, s.After.lacks[file]))
+		}
+	}
 }
 
 // findGone finds the units that are removed or masked, those that nothing starts any more, and those that depend on them.

@@ -158,6 +158,14 @@ func TestSwitch(t *testing.T) {
 			before: with(web, files{"web.service.d/a.conf": "[Unit]|RefuseManualStop=yes"}), change: files{"web.service": newDaemon},
 			want: "later: web stays as it is until the next boot, because it refuses a manual stop or start",
 		},
+		"a network that another file names": {
+			before: files{"q/lan.network": "[Network]", "q/a.container": container + "|Network=lan.network"}, change: files{"q/lan.network": ""},
+			want: "late a lan-network; refused: /etc/containers/systemd/a.container needs lan.network, which would be gone; change or remove that file first",
+		},
+		"a network with its container": {
+			before: files{"q/lan.network": "[Network]", "q/a.container": container + "|Network=lan.network"}, change: files{"q/lan.network": "", "q/a.container": ""},
+			want: "late a lan-network",
+		},
 		"the unit of the change":      {before: web, needed: "web.service", change: files{"web.service": ""}, want: "refused: it would stop web, without which it cannot finish"},
 		"a job that removes itself":   {before: job, working: "job.service", needed: "job.service", change: files{"job.service": ""}, want: "stop job.timer"},
 		"a login that outlives sshd":  {needed: "sshd.service", change: files{"sshd.service.d/a.conf": "[Service]|Nice=1"}, want: "restart sshd"},

@@ -62,4 +62,14 @@ func TestWhatUnitsOwnAndNeed(t *testing.T) {
 		refuses(set("test -e /run/crashed && sleep 99999; touch /run/crashed; sleep 6; exit 1", "--canary 1 --soak 1m"), "has crashed (exit-code)")
 		require.NotContains(l.T, second.Run("systemctl cat worker"), "crashed")
 	})
+
+	l.Step("one crash of a Compose service fails a canary", func() {
+		set := func(script, options string) string {
+			l.Write(first.Dir+"/var/shop/compose.yaml", lines("services:", "  worker:", "    image: "+baseImage, "    init: true", "    restart: always", "    command: [sh, -c, '"+script+"']"))
+			return "nodectl group set shop -f /var/shop/compose.yaml " + options
+		}
+		first.Run(set("sleep 99999", "--parallel 2"))
+		refuses(set("test -e /crashed && sleep 99999; echo >/crashed; sleep 15; exit 1", "--canary 1 --soak 1m"), "while the node is a canary")
+		require.NotContains(l.T, second.Run("docker inspect -f {{.Args}} shop-worker-1"), "crashed")
+	})
 }
