@@ -30,7 +30,8 @@ func (sw *unitSwitch) mayAskEngine() bool {
 	return sw.node.Output != nil && sw.Before.Unit("boxd.service") != nil && hasRun
 }
 
-// findOutdated returns the objects that the engine has with other settings, and notes their services as Recreated.
+// findOutdated returns the objects that the engine has with other settings, and notes their services as Recreated. A changed
+// object that is missing counts too, because its service may create it with the old settings at any moment.
 func (sw *unitSwitch) findOutdated() (outdated []foundObject, failed error) {
 	if !sw.mayAskEngine() {
 		return nil, nil
@@ -42,7 +43,7 @@ func (sw *unitSwitch) findOutdated() (outdated []foundObject, failed error) {
 			sw.node.logf("warning: cannot tell whether the %s %s exists with other settings: %v", o.Kind, o.Name, err)
 		case err != nil:
 			failed = errors.Join(failed, fmt.Errorf("cannot inspect the %s %s: %w", o.Kind, o.Name, err))
-		case exists && o.IsOutdated(found):
+		case exists && o.IsOutdated(found), !exists && o.Previous != nil:
 			outdated = append(outdated, foundObject{found, o})
 			sw.Recreated = append(sw.Recreated, o.Service)
 		}

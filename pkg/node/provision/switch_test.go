@@ -143,6 +143,27 @@ func TestARevertNamesTheVolumeThatHasGotData(t *testing.T) {
 	assert.ErrorContains(t, n.withLeft(errors.New("unhealthy"), trial.ID), "not everything was reverted: the volume systemd-v")
 }
 
+func TestARevertDeletesAVolumeThatItsServiceCreatesMeanwhile(t *testing.T) {
+	const data = "/var/lib/boxd/volumes/systemd-v/_data"
+	volume := func(lines string) string { return oneFile("/etc/containers/systemd/v.volume", "[Volume]\n"+lines) }
+	n := groupNode(t, "")
+	n.must(n.setGroups("web", volume("Type=tmpfs\nDevice=tmpfs")))
+	n.must(n.TryGroups(t.Context(), trialOf("web", volume(""))))
+	n.must(os.MkdirAll(n.path(data), 0o700))
+	responses := map[string]string{"inspect": `{"Mountpoint": "` + data + `"}`}
+	n.Output = func(command ...string) (string, error) { return responses[command[min(4, len(command)-1)]], nil }
+	record := n.Run
+	n.Run = func(command ...string) error {
+		if slices.Contains(command, "stop") && slices.Contains(command, "v-volume.service") {
+			responses["ls"] = "systemd-v\n"
+		}
+		return record(command...)
+	}
+	_, err := n.RevertGroups("unhealthy")
+	n.must(err)
+	n.ran("box volume rm -- systemd-v")
+}
+
 func TestAPlanDoesNotStartAnEngineThatHasNeverRun(t *testing.T) {
 	n := groupNode(t, "")
 	n.Output = func(command ...string) (string, error) {
