@@ -50,7 +50,7 @@ type rule struct {
 
 // rules forbid imports that the order would allow.
 func rules() []rule {
-	const reconcile, backup = "app/helper/internal/reconcile", "app/helper/internal/backup"
+	const reconcile, backup = "app/reconcile", "app/backup"
 	below := func(dir, names string) (dirs []string) {
 		for name := range strings.FieldsSeq(names) {
 			dirs = append(dirs, "pkg/"+dir+"/"+name)
@@ -87,12 +87,12 @@ func rules() []rule {
 			reason: "what collects facts or writes files decides nothing"},
 		{from: inPkg(reconcile), to: inPkg(backup), except: below(backup, "treecopy dbfile containerfs"),
 			reason: "a backup is built on the node's planner, which shares only the helpers for files with it"},
-		{from: append(below(backup, "policy"), inPkg("app/restic app/backups")...),
+		{from: append(below(backup, "policy"), inPkg("app/backup/restic app/backup/backupset")...),
 			to:     append(inPkg("app/helper"), "os", "net/http", "go.etcd.io/etcd", "github.com/moby/moby/client"),
 			reason: "what is due, what is kept and what restic's output means are pure functions"},
 		{from: below(backup, "repository"), to: below(backup, "save savecluster restore schedule policy"),
 			reason: "the client of restic decides nothing, and records nothing in the store"},
-		{from: inPkg("app/helper/internal/composefile"), to: inPkg(reconcile + " " + backup),
+		{from: inPkg("app/composefile"), to: inPkg(reconcile + " " + backup),
 			reason: "the reader also runs on a workstation, which has no containers and no data"},
 		{from: below("app", "client/plan client/succession store/judge"),
 			to:     append(below("app", "client/catalog client/facts client/run client/nodeapi store/records"), "os", "net/http", "go.etcd.io/etcd"),
@@ -153,10 +153,10 @@ func TestRulesCanFail(t *testing.T) {
 		"pkg/base/size": "pkg/kv/server", "pkg/box/engine": "pkg/kv/remote", "pkg/update/gate": "pkg/node/provision", "pkg/tools/sed": "applets/text/sed",
 		"pkg/node/plan": "pkg/cluster/join", "pkg/cluster/discovery": "pkg/app/rollout", "pkg/app/client/apps": "pkg/noded/agent",
 		"pkg/model/nodedconf": "pkg/cluster/service", "pkg/login/sshd": "pkg/boot", "pkg/noded/agent": "pkg/testbed/need",
-		"pkg/app/store/records":                    "pkg/app/client/catalog",
-		"pkg/app/client/facts":                     "pkg/app/replica/autoupdate",
-		"pkg/app/node/follower":                    "pkg/app/replica/depot",
-		"pkg/app/helper/internal/reconcile/decide": "pkg/app/helper/internal/backup/save",
+		"pkg/app/store/records":    "pkg/app/client/catalog",
+		"pkg/app/client/facts":     "pkg/app/replica/autoupdate",
+		"pkg/app/node/follower":    "pkg/app/replica/depot",
+		"pkg/app/reconcile/decide": "pkg/app/backup/save",
 	} {
 		if len(broken(rules(), dir, module+"/"+imported)) == 0 {
 			t.Errorf("no rule keeps %s from importing %s", dir, imported)

@@ -11,7 +11,7 @@ import (
 	ucli "github.com/urfave/cli/v2"
 
 	"github.com/corebox-os/corebox/applets/internal/ctl"
-	"github.com/corebox-os/corebox/pkg/app/backups"
+	"github.com/corebox-os/corebox/pkg/app/backup/backupset"
 	"github.com/corebox-os/corebox/pkg/app/client/apps"
 	"github.com/corebox-os/corebox/pkg/app/client/facts"
 	"github.com/corebox-os/corebox/pkg/app/rollout"
@@ -59,7 +59,7 @@ func describeBackup(s facts.Snapshot) string {
 // isInternalTag selects those that have a column of their own, or that only a restore reads.
 func isInternalTag(tag string) bool {
 	key, _, hasValue := strings.Cut(tag, "=")
-	return backups.IsOfRecord(tag) || hasValue && slices.Contains([]string{"backup", "bytes", "keep", "point", "recipe", "revision", "run", "tree", "trial"}, key)
+	return backupset.IsOfRecord(tag) || hasValue && slices.Contains([]string{"backup", "bytes", "keep", "point", "recipe", "revision", "run", "tree", "trial"}, key)
 }
 
 // DescribeSelector returns that of a revision for people.

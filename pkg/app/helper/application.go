@@ -19,10 +19,10 @@ import (
 	"github.com/docker/cli/cli/command"
 	"github.com/spf13/cobra"
 
+	"github.com/corebox-os/corebox/pkg/app/backup/operation"
+	"github.com/corebox-os/corebox/pkg/app/composefile"
 	"github.com/corebox-os/corebox/pkg/app/console/backend"
-	"github.com/corebox-os/corebox/pkg/app/helper/internal/backup/operation"
-	"github.com/corebox-os/corebox/pkg/app/helper/internal/composefile"
-	"github.com/corebox-os/corebox/pkg/app/helper/internal/reconcile/observe"
+	"github.com/corebox-os/corebox/pkg/app/reconcile/observe"
 	"github.com/corebox-os/corebox/pkg/cluster/local"
 	"github.com/corebox-os/corebox/pkg/model/project"
 )

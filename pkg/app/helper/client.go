@@ -12,7 +12,7 @@ import (
 	"github.com/docker/cli/cli/flags"
 	"github.com/spf13/pflag"
 
-	"github.com/corebox-os/corebox/pkg/app/helper/internal/composefile"
+	"github.com/corebox-os/corebox/pkg/app/composefile"
 	"github.com/corebox-os/corebox/pkg/model/project"
 )
 

@@ -11,13 +11,13 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/corebox-os/corebox/pkg/app/backup/cp"
+	"github.com/corebox-os/corebox/pkg/app/backup/operation"
+	"github.com/corebox-os/corebox/pkg/app/backup/save"
+	"github.com/corebox-os/corebox/pkg/app/backup/schedule"
+	"github.com/corebox-os/corebox/pkg/app/backup/session"
+	"github.com/corebox-os/corebox/pkg/app/backup/writers"
 	"github.com/corebox-os/corebox/pkg/app/console/backend"
-	"github.com/corebox-os/corebox/pkg/app/helper/internal/backup/cp"
-	"github.com/corebox-os/corebox/pkg/app/helper/internal/backup/operation"
-	"github.com/corebox-os/corebox/pkg/app/helper/internal/backup/save"
-	"github.com/corebox-os/corebox/pkg/app/helper/internal/backup/schedule"
-	"github.com/corebox-os/corebox/pkg/app/helper/internal/backup/session"
-	"github.com/corebox-os/corebox/pkg/app/helper/internal/backup/writers"
 	"github.com/corebox-os/corebox/pkg/app/oldsite"
 	"github.com/corebox-os/corebox/pkg/model/project"
 )

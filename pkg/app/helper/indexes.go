@@ -11,11 +11,11 @@ import (
 	"github.com/moby/moby/api/types/container"
 	"github.com/moby/moby/client"
 
-	"github.com/corebox-os/corebox/pkg/app/helper/internal/backup/database"
-	"github.com/corebox-os/corebox/pkg/app/helper/internal/reconcile/engine"
-	"github.com/corebox-os/corebox/pkg/app/helper/internal/reconcile/observe"
-	"github.com/corebox-os/corebox/pkg/app/helper/internal/reconcile/spec"
-	"github.com/corebox-os/corebox/pkg/app/helper/internal/reconcile/state"
+	"github.com/corebox-os/corebox/pkg/app/backup/database"
+	"github.com/corebox-os/corebox/pkg/app/reconcile/engine"
+	"github.com/corebox-os/corebox/pkg/app/reconcile/observe"
+	"github.com/corebox-os/corebox/pkg/app/reconcile/spec"
+	"github.com/corebox-os/corebox/pkg/app/reconcile/state"
 	"github.com/corebox-os/corebox/pkg/model/advice"
 	"github.com/corebox-os/corebox/pkg/model/project"
 )

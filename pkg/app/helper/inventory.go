@@ -7,8 +7,8 @@ import (
 	"encoding/json"
 	"os"
 
-	"github.com/corebox-os/corebox/pkg/app/helper/internal/backup/operation"
-	"github.com/corebox-os/corebox/pkg/app/helper/internal/reconcile/inventory"
+	"github.com/corebox-os/corebox/pkg/app/backup/operation"
+	"github.com/corebox-os/corebox/pkg/app/reconcile/inventory"
 	"github.com/corebox-os/corebox/pkg/model/project"
 )
 

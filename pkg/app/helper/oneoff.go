@@ -12,8 +12,8 @@ import (
 	"github.com/docker/compose/v5/pkg/api"
 
 	"github.com/corebox-os/corebox/pkg/app/console/backend"
-	"github.com/corebox-os/corebox/pkg/app/helper/internal/reconcile/observe"
-	"github.com/corebox-os/corebox/pkg/app/helper/internal/reconcile/spec"
+	"github.com/corebox-os/corebox/pkg/app/reconcile/observe"
+	"github.com/corebox-os/corebox/pkg/app/reconcile/spec"
 	"github.com/corebox-os/corebox/pkg/model/entrance"
 	"github.com/corebox-os/corebox/pkg/model/project"
 	discovery "github.com/corebox-os/corebox/pkg/model/service"

@@ -9,8 +9,8 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/corebox-os/corebox/pkg/app/helper/internal/reconcile/engine"
-	"github.com/corebox-os/corebox/pkg/app/helper/internal/reconcile/state"
+	"github.com/corebox-os/corebox/pkg/app/reconcile/engine"
+	"github.com/corebox-os/corebox/pkg/app/reconcile/state"
 	"github.com/corebox-os/corebox/pkg/model/entrance"
 	"github.com/corebox-os/corebox/pkg/model/project"
 )

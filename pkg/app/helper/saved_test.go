@@ -14,8 +14,8 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/corebox-os/corebox/pkg/app/saved"
-	"github.com/corebox-os/corebox/pkg/app/transfer"
+	"github.com/corebox-os/corebox/pkg/app/backup/savedcluster"
+	"github.com/corebox-os/corebox/pkg/app/backup/transfer"
 	"github.com/corebox-os/corebox/pkg/model/layout"
 	"github.com/corebox-os/corebox/pkg/model/project"
 	"github.com/corebox-os/corebox/pkg/testbed/clustertest"
@@ -29,10 +29,10 @@ func TestTheClusterSavesItself(t *testing.T) {
 	n.WriteFile("/shop/Dockerfile", "FROM 127.0.0.1:5000/app:1\nCOPY Dockerfile /\n")
 	n.says(n.deploy("shop", "services: {web: {build: ., command: sleep 9999}}"))
 	n.sh("nodectl ticket")
-	restic := "RESTIC_PASSWORD=" + clusterPassword + " " + v.restic + " --no-cache --retry-lock 1m -q -r " + v.dir + "/" + saved.Name + " "
-	latest := func() (saved.Cluster, string) {
-		text := n.sh(restic + "--no-lock dump latest " + saved.ClusterPath)
-		c, err := saved.Decode(strings.NewReader(text))
+	restic := "RESTIC_PASSWORD=" + clusterPassword + " " + v.restic + " --no-cache --retry-lock 1m -q -r " + v.dir + "/" + savedcluster.Name + " "
+	latest := func() (savedcluster.Cluster, string) {
+		text := n.sh(restic + "--no-lock dump latest " + savedcluster.ClusterPath)
+		c, err := savedcluster.Decode(strings.NewReader(text))
 		require.NoError(t, err)
 		return c, text
 	}
@@ -61,9 +61,9 @@ func TestTheClusterSavesItself(t *testing.T) {
 	for _, day := range []string{"01", "02"} {
 		n.sh(restic + "backup --host _cluster --time '2020-01-" + day + " 00:00:00' --tag cluster,by=schedule,cluster=" + c.ID + " shop")
 	}
-	var record saved.Record
+	var record savedcluster.Record
 	clustertest.Eventually(t, func() error {
-		reply, err := store.Get(t.Context(), saved.Records+"n1")
+		reply, err := store.Get(t.Context(), savedcluster.Records+"n1")
 		require.NoError(t, err)
 		require.NoError(t, json.Unmarshal(reply.Kvs[0].Value, &record))
 		if !record.Time.Equal(c.Time) {
@@ -74,7 +74,7 @@ func TestTheClusterSavesItself(t *testing.T) {
 	record.Scheduled, record.Checked = began.AddDate(0, 0, -2), time.Time{}
 	value, err := json.Marshal(record)
 	require.NoError(t, err)
-	_, err = store.Put(t.Context(), saved.Records+"n1", string(value))
+	_, err = store.Put(t.Context(), savedcluster.Records+"n1", string(value))
 	require.NoError(t, err)
 	n.await("3", restic+"--no-lock snapshots --json | grep -o short_id | wc -l")
 	var all []transfer.Snapshot
@@ -90,7 +90,7 @@ func TestTheClusterSavesItself(t *testing.T) {
 	n.says("appctl backups", "the last attempt to save it")
 	var listed []transfer.Snapshot
 	require.NoError(t, json.Unmarshal([]byte(n.sh(restic+"--no-lock snapshots --json")), &listed))
-	chosen, err := saved.Choose(listed, "")
+	chosen, err := savedcluster.Choose(listed, "")
 	require.NoError(t, err)
 	require.Equal(t, all[0].ID, chosen.ID)
 
@@ -103,7 +103,7 @@ func TestTheClusterSavesItself(t *testing.T) {
 	n.says("appctl backups --off --yes")
 	list := "find " + v.dir + " | sort | xargs stat -c '%n %Y'"
 	before := n.sh(list)
-	load := transfer.Request{Verb: transfer.LoadBlobs, Services: saved.Services(setting), Snapshot: chosen.ID, Blobs: map[string][]string{"shop": blobs, "copy": blobs}}
+	load := transfer.Request{Verb: transfer.LoadBlobs, Services: savedcluster.Services(setting), Snapshot: chosen.ID, Blobs: map[string][]string{"shop": blobs, "copy": blobs}}
 	require.NoError(t, n.transfer(load))
 	for _, group := range []string{"shop", "copy"} {
 		n.says("sha256sum <"+n.Root.Path(project.BlobDir+"/"+group+"/"+blobs[0]), blobs[0])

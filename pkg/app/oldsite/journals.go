@@ -10,7 +10,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/corebox-os/corebox/pkg/app/transfer"
+	"github.com/corebox-os/corebox/pkg/app/backup/transfer"
 )
 
 // A SQLite database that is mounted as a single file has its journals in the container, also after a stop that did not

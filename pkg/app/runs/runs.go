@@ -12,7 +12,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/corebox-os/corebox/pkg/app/backups"
+	"github.com/corebox-os/corebox/pkg/app/backup/backupset"
 	"github.com/corebox-os/corebox/pkg/base/cron"
 )
 
@@ -56,7 +56,7 @@ type Record struct {
 	Expired time.Time `json:"expired,omitzero"` // when retention was last applied to the service's snapshots there
 
 	// Restored is set from a restore until the next backup. Release 0.8.0 drops it.
-	Restored *backups.Origin `json:"restored,omitempty"`
+	Restored *backupset.Origin `json:"restored,omitempty"`
 }
 
 // Saved describes the last good backup.
@@ -80,7 +80,7 @@ type Saved struct {
 	// Added is how many bytes it has added to the repository, with its dump. Release 0.7.0 has recorded none.
 	Added int64 `json:"added,omitempty"`
 
-	Backup backups.ID `json:"backup,omitzero"` // release 0.8.0 has recorded none
+	Backup backupset.ID `json:"backup,omitzero"` // release 0.8.0 has recorded none
 }
 
 // SetData records the repository of the backup, and the names of the places that it has.

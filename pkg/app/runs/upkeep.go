@@ -8,7 +8,7 @@ import (
 
 	clientv3 "go.etcd.io/etcd/client/v3"
 
-	"github.com/corebox-os/corebox/pkg/app/backups"
+	"github.com/corebox-os/corebox/pkg/app/backup/backupset"
 	"github.com/corebox-os/corebox/pkg/model/layout"
 )
 
@@ -64,13 +64,13 @@ func LatestUpkeep(records []Record, id uint32) Upkeep {
 }
 
 // LastBackup returns the backup with the highest number that some records know of.
-func LastBackup(records []Record) (last backups.ID) {
+func LastBackup(records []Record) (last backupset.ID) {
 	for _, r := range records {
 		if r.Backup.Number > last.Number {
 			last = r.Backup
 		}
 		if r.Restored != nil && r.Restored.Settled > last.Number { // all that a new cluster knows
-			last = backups.ID{Number: r.Restored.Settled}
+			last = backupset.ID{Number: r.Restored.Settled}
 		}
 	}
 	return last

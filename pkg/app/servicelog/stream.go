@@ -1,5 +1,5 @@
 // Package servicelog reads a container's log from the engine, and stores parts of it beyond the container's removal.
-// Package app/helper/internal/reconcile/engine writes those files, and noded reads them for `appctl logs`. The engine and
+// Package app/reconcile/engine writes those files, and noded reads them for `appctl logs`. The engine and
 // `docker logs` know nothing of them.
 // It runs on each node, in the helper process and in noded.
 package servicelog

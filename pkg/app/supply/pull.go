@@ -13,7 +13,7 @@ import (
 	"github.com/containerd/errdefs"
 	"github.com/moby/moby/client"
 
-	"github.com/corebox-os/corebox/pkg/app/saved"
+	"github.com/corebox-os/corebox/pkg/app/backup/savedcluster"
 	"github.com/corebox-os/corebox/pkg/app/store/blobstore"
 	"github.com/corebox-os/corebox/pkg/model/project"
 )
@@ -65,7 +65,7 @@ func pull(ctx context.Context, boxd *client.Client, image project.Image, options
 }
 
 func (f *Fetcher) loadSaved(ctx context.Context, boxd *client.Client, image project.Image) error {
-	key := saved.ImageKey(f.Group, image)
+	key := savedcluster.ImageKey(f.Group, image)
 	found, err := f.depots.FindImage(ctx, f.Group, key)
 	if err != nil {
 		return err

@@ -16,7 +16,7 @@ import (
 	"github.com/moby/moby/client"
 	"github.com/stretchr/testify/require"
 
-	"github.com/corebox-os/corebox/pkg/app/saved"
+	"github.com/corebox-os/corebox/pkg/app/backup/savedcluster"
 	"github.com/corebox-os/corebox/pkg/model/project"
 )
 
@@ -37,7 +37,7 @@ func TestAnImageThatCannotBePulledComesFromTheBackups(t *testing.T) {
 		"it does not fit":          {refusal: dropped, foundBy: http.MethodGet, architecture: "other", want: "its copy is for other"},
 		"the policy forbids it":    {refusal: unsigned, foundBy: http.MethodGet, want: "no signature"},
 	} {
-		found := saved.Image{Key: saved.ImageKey("shop", image), Architecture: runtime.GOARCH, Blobs: []project.Blob{blob}}
+		found := savedcluster.Image{Key: savedcluster.ImageKey("shop", image), Architecture: runtime.GOARCH, Blobs: []project.Blob{blob}}
 		if c.architecture != "" {
 			found.Architecture = c.architecture
 		}

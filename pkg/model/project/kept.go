@@ -8,7 +8,7 @@ import (
 	"os"
 )
 
-// StateFile, in a group's directory, has the record of package helper/internal/reconcile/state.
+// StateFile, in a group's directory, has the record of package app/reconcile/state.
 const StateFile = "state.json"
 
 // Remains are what StateFile says of failed revisions.

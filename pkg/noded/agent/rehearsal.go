@@ -7,8 +7,8 @@ import (
 	"sync"
 	"time"
 
+	"github.com/corebox-os/corebox/pkg/app/backup/savedcluster"
 	"github.com/corebox-os/corebox/pkg/app/node/follower"
-	"github.com/corebox-os/corebox/pkg/app/saved"
 	"github.com/corebox-os/corebox/pkg/app/store/records"
 	"github.com/corebox-os/corebox/pkg/base/cadence"
 	"github.com/corebox-os/corebox/pkg/base/ruleset"
@@ -40,7 +40,7 @@ func runRehearsal(ctx context.Context, env *Env) error {
 	defer cancel()
 	stored := newCell(unread)
 	following.Go(func() {
-		followRecords(ctx, env, layout.Recovery, func(byRest map[string]saved.Recovery) {
+		followRecords(ctx, env, layout.Recovery, func(byRest map[string]savedcluster.Recovery) {
 			if byRest[""].IsRehearsal {
 				stored.set(rehearsing)
 			} else {

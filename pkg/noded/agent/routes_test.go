@@ -19,11 +19,11 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
+	"github.com/corebox-os/corebox/pkg/app/backup/savedcluster"
+	"github.com/corebox-os/corebox/pkg/app/backup/transfer"
 	"github.com/corebox-os/corebox/pkg/app/rollout"
-	"github.com/corebox-os/corebox/pkg/app/saved"
 	"github.com/corebox-os/corebox/pkg/app/store/keys"
 	"github.com/corebox-os/corebox/pkg/app/store/records"
-	"github.com/corebox-os/corebox/pkg/app/transfer"
 	"github.com/corebox-os/corebox/pkg/cluster/caller/callertest"
 	"github.com/corebox-os/corebox/pkg/cluster/local"
 	"github.com/corebox-os/corebox/pkg/cluster/pki"
@@ -119,7 +119,7 @@ var withoutRoles = []string{
 
 var (
 	shopsImage           = project.Image{Pinned: "db"}
-	shopsPart, shopsBlob = strings.Repeat("a", 32), saved.ImageKey("shop", shopsImage) // which has the form of a digest
+	shopsPart, shopsBlob = strings.Repeat("a", 32), savedcluster.ImageKey("shop", shopsImage) // which has the form of a digest
 	wildcards            = strings.NewReplacer("{name}", "shop", "{group}", "shop", "{service}", "db", "{part}", shopsPart, "{blob}", shopsBlob)
 )
 

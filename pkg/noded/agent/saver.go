@@ -5,10 +5,10 @@ import (
 
 	clientv3 "go.etcd.io/etcd/client/v3"
 
+	"github.com/corebox-os/corebox/pkg/app/backup/clustersaver"
+	"github.com/corebox-os/corebox/pkg/app/backup/savedcluster"
+	"github.com/corebox-os/corebox/pkg/app/backup/transfer"
 	"github.com/corebox-os/corebox/pkg/app/client/nodeapi"
-	"github.com/corebox-os/corebox/pkg/app/replica/clustersaver"
-	"github.com/corebox-os/corebox/pkg/app/saved"
-	"github.com/corebox-os/corebox/pkg/app/transfer"
 	"github.com/corebox-os/corebox/pkg/cluster/local"
 	"github.com/corebox-os/corebox/pkg/cluster/registry"
 	"github.com/corebox-os/corebox/pkg/model/project"
@@ -18,7 +18,7 @@ import (
 func saveCluster(ctx context.Context, env *Env, store *clientv3.Client) {
 	s := clustersaver.Saver{Root: env.Root, Store: store, Node: env.Name, Release: osVersion(env.Root), Report: env.reporter(), Log: env.Log}
 	defer s.Report()
-	s.SSH = func() saved.SSHServer { return sshServerOf(env.Root) }
+	s.SSH = func() savedcluster.SSHServer { return sshServerOf(env.Root) }
 	s.Call = helperOf(env, store)
 	s.Run(ctx)
 }

@@ -7,14 +7,14 @@ import (
 
 	"golang.org/x/crypto/ssh"
 
-	"github.com/corebox-os/corebox/pkg/app/saved"
+	"github.com/corebox-os/corebox/pkg/app/backup/savedcluster"
 	"github.com/corebox-os/corebox/pkg/cluster/local"
 	"github.com/corebox-os/corebox/pkg/model/firewall/rules"
 	"github.com/corebox-os/corebox/pkg/model/sshconfig"
 )
 
 // sshServerOf describes the node's sshd. It leaves out what sshd cannot use either, and reports itself.
-func sshServerOf(root local.Root) saved.SSHServer {
+func sshServerOf(root local.Root) savedcluster.SSHServer {
 	files := os.DirFS(string(root))
 	config, _ := sshconfig.Load(sshconfig.Source{Root: files})
 	keys, _ := config.Global().HostKeys(files)
@@ -22,7 +22,7 @@ func sshServerOf(root local.Root) saved.SSHServer {
 		text, _ := fs.ReadFile(files, path.Join("var/lib/corebox/ssh", name))
 		keys.Private = append(keys.Private, text)
 	}
-	server := saved.SSHServer{Ports: rules.SSHPorts(files)}
+	server := savedcluster.SSHServer{Ports: rules.SSHPorts(files)}
 	for _, text := range keys.Private {
 		if key, err := ssh.ParsePrivateKey(text); err == nil {
 			server.HostKeys = append(server.HostKeys, ssh.FingerprintSHA256(key.PublicKey()))

@@ -10,9 +10,9 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/corebox-os/corebox/pkg/app/restic"
-	"github.com/corebox-os/corebox/pkg/app/saved"
-	"github.com/corebox-os/corebox/pkg/app/transfer"
+	"github.com/corebox-os/corebox/pkg/app/backup/restic"
+	"github.com/corebox-os/corebox/pkg/app/backup/savedcluster"
+	"github.com/corebox-os/corebox/pkg/app/backup/transfer"
 	"github.com/corebox-os/corebox/pkg/model/project"
 )
 
@@ -20,7 +20,7 @@ import (
 
 // A SavedCluster is what a destination has of one cluster.
 type SavedCluster struct {
-	Cluster  saved.Cluster
+	Cluster  savedcluster.Cluster
 	Snapshot transfer.Snapshot // that has the Cluster
 	// Setting is the saved setting for backups, with the destination, the credentials and the password that the owner has given.
 	Setting project.ClusterBackup
@@ -30,10 +30,10 @@ type SavedCluster struct {
 	// Unlisted says why a repository with such a key could not be read.
 	Unlisted map[string]error
 	// Latest is what Cluster, or a cluster that has replaced it, has saved last. Its nodes may be others, and may still run.
-	Latest saved.Cluster
+	Latest savedcluster.Cluster
 
 	others  []transfer.Snapshot       // the other saved clusters, with the oldest first
-	lookups map[string]project.Lookup // of the images that the Cluster lacks, by saved.ImageKey
+	lookups map[string]project.Lookup // of the images that the Cluster lacks, by savedcluster.ImageKey
 }
 
 // ReadDestination checks a destination and its password, and returns the saved cluster whose snapshot has an ID or, without
@@ -65,7 +65,7 @@ func resticFor(former, current *project.Image) *project.Image {
 }
 
 func readSavedCluster(ctx context.Context, run RunRestic, given project.ClusterBackup, id string) (*SavedCluster, error) {
-	repository := saved.Repository(given)
+	repository := savedcluster.Repository(given)
 	all, err := run.list(ctx, repository)
 	if errors.Is(err, restic.ErrNoRepository) || (err == nil && len(all) == 0) {
 		return nil, explainNoSavedCluster(ctx, run, given)
@@ -73,25 +73,25 @@ func readSavedCluster(ctx context.Context, run RunRestic, given project.ClusterB
 	if err != nil {
 		return nil, fmt.Errorf("cannot read %s: %w", given.Public().Repository, err)
 	}
-	chosen, err := saved.Choose(all, id)
+	chosen, err := savedcluster.Choose(all, id)
 	if err != nil {
 		return nil, err
 	}
 	r := &SavedCluster{Snapshot: chosen}
-	r.others = slices.DeleteFunc(all, func(s transfer.Snapshot) bool { return s.ID == chosen.ID || !saved.IsGood(s) })
+	r.others = slices.DeleteFunc(all, func(s transfer.Snapshot) bool { return s.ID == chosen.ID || !savedcluster.IsGood(s) })
 	dump := func(snapshot string) ([]byte, error) {
-		if found, err := saved.Choose(r.others, snapshot); err == nil { // a new tag has given it another ID
+		if found, err := savedcluster.Choose(r.others, snapshot); err == nil { // a new tag has given it another ID
 			snapshot = found.ID
 		}
-		return run.one(ctx, repository, "dump", snapshot, saved.ClusterPath)
+		return run.one(ctx, repository, "dump", snapshot, savedcluster.ClusterPath)
 	}
-	r.Cluster, err = saved.Read(chosen.ID, dump)
+	r.Cluster, err = savedcluster.Read(chosen.ID, dump)
 	if err != nil {
 		return nil, fmt.Errorf("cannot read the snapshot %.8s: %w; %s", chosen.ID, err, cmp.Or(r.Alternatives(), "there is no other"))
 	}
 	r.Latest = r.Cluster
 	if id := r.laterSnapshot(); id != "" {
-		r.Latest, _ = saved.Read(id, dump) // its damage may be the reason for the choice of an earlier one
+		r.Latest, _ = savedcluster.Read(id, dump) // its damage may be the reason for the choice of an earlier one
 	}
 	r.Setting = project.ClusterBackup{Backup: r.Cluster.Backups.WithAccess(given.Backup), Password: given.Password, ExcludedImages: r.Cluster.Backups.ExcludedImages}
 	return r, nil
@@ -100,7 +100,7 @@ func readSavedCluster(ctx context.Context, run RunRestic, given project.ClusterB
 // laterSnapshot returns the ID of the last one of the cluster or of a descendant, or "" if that is the chosen one.
 func (r *SavedCluster) laterSnapshot() string {
 	for _, s := range slices.Backward(r.others) {
-		descends := slices.ContainsFunc(saved.Ancestors(s), func(a saved.Ancestor) bool { return a.ID == r.Cluster.ID })
+		descends := slices.ContainsFunc(savedcluster.Ancestors(s), func(a savedcluster.Ancestor) bool { return a.ID == r.Cluster.ID })
 		isLater := s.Tag(transfer.ClusterTag) == r.Cluster.ID && s.Time.After(r.Snapshot.Time)
 		if descends || isLater {
 			return s.ID

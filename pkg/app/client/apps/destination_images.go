@@ -6,9 +6,9 @@ import (
 	"slices"
 	"time"
 
+	"github.com/corebox-os/corebox/pkg/app/backup/savedcluster"
 	"github.com/corebox-os/corebox/pkg/app/client/catalog"
 	"github.com/corebox-os/corebox/pkg/app/client/plan"
-	"github.com/corebox-os/corebox/pkg/app/saved"
 	"github.com/corebox-os/corebox/pkg/model/project"
 )
 
@@ -19,9 +19,9 @@ const lookUpTime = 20 * time.Second
 func (r *SavedCluster) imagesOf(name string) (all []plan.PulledImage) {
 	g := r.Cluster.Groups[name]
 	services, _ := g.Services() // the plan reports that
-	for _, image := range saved.PulledImages(services...) {
-		one := plan.PulledImage{Image: image, Lookup: r.lookups[saved.ImageKey(name, image)]}
-		if at := slices.IndexFunc(g.Images, func(i saved.Image) bool { return i.Key == saved.ImageKey(name, image) }); at >= 0 {
+	for _, image := range savedcluster.PulledImages(services...) {
+		one := plan.PulledImage{Image: image, Lookup: r.lookups[savedcluster.ImageKey(name, image)]}
+		if at := slices.IndexFunc(g.Images, func(i savedcluster.Image) bool { return i.Key == savedcluster.ImageKey(name, image) }); at >= 0 {
 			one.Copy = g.Images[at]
 		}
 		all = append(all, one)
@@ -51,7 +51,7 @@ func (r *SavedCluster) lookUpImages(ctx context.Context) {
 			if err != nil {
 				lookup.Failure = err.Error()
 			}
-			r.lookups[saved.ImageKey(name, i.Image)] = lookup
+			r.lookups[savedcluster.ImageKey(name, i.Image)] = lookup
 		}
 	}
 }

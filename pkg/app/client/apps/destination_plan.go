@@ -7,11 +7,11 @@ import (
 	"slices"
 	"time"
 
+	"github.com/corebox-os/corebox/pkg/app/backup/savedcluster"
+	"github.com/corebox-os/corebox/pkg/app/backup/transfer"
 	"github.com/corebox-os/corebox/pkg/app/client/catalog"
 	"github.com/corebox-os/corebox/pkg/app/client/plan"
 	"github.com/corebox-os/corebox/pkg/app/rollout"
-	"github.com/corebox-os/corebox/pkg/app/saved"
-	"github.com/corebox-os/corebox/pkg/app/transfer"
 	"github.com/corebox-os/corebox/pkg/cluster/registry"
 )
 
@@ -44,7 +44,7 @@ func (r *SavedCluster) Plan(target RecoveryTarget, o RecoveryOptions) (plan.Reco
 
 // descent returns the ancestors of the cluster that is recovered now. It replaces the saved cluster after all that is listed,
 // because the lost server's clock may have been ahead of this one.
-func (r *SavedCluster) descent(now time.Time) []saved.Ancestor {
+func (r *SavedCluster) descent(now time.Time) []savedcluster.Ancestor {
 	end := now
 	for _, s := range slices.Concat(slices.Concat(slices.Collect(maps.Values(r.Snapshots))...), r.others, []transfer.Snapshot{r.Snapshot}) {
 		if s.Tag(transfer.ClusterTag) == r.Cluster.ID && s.Time.After(end) {
@@ -60,7 +60,7 @@ func (r *SavedCluster) plan(to plan.Successor, o RecoveryOptions) (plan.Recovery
 		ID: c.ID, Backups: r.Setting.Public(), HasKubernetes: c.HasKubernetes, Gaps: c.Gaps, Clash: catalog.Clash,
 		Secrets: map[string]rollout.Selector{}, Listings: r.listings(),
 	}
-	if at := saved.ReplacedAt(r.others, c.ID); at.After(r.Snapshot.Time) {
+	if at := savedcluster.ReplacedAt(r.others, c.ID); at.After(r.Snapshot.Time) {
 		lost.Replaced = at
 	}
 	for _, a := range c.Replaces {

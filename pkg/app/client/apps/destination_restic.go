@@ -7,9 +7,9 @@ import (
 	"io"
 	"strings"
 
-	"github.com/corebox-os/corebox/pkg/app/backups"
-	"github.com/corebox-os/corebox/pkg/app/restic"
-	"github.com/corebox-os/corebox/pkg/app/transfer"
+	"github.com/corebox-os/corebox/pkg/app/backup/backupset"
+	"github.com/corebox-os/corebox/pkg/app/backup/restic"
+	"github.com/corebox-os/corebox/pkg/app/backup/transfer"
 	"github.com/corebox-os/corebox/pkg/model/project"
 )
 
@@ -101,5 +101,5 @@ func (r ResticResult) snapshots(b project.Backup) (all []transfer.Snapshot, err 
 	if err != nil {
 		return nil, err
 	}
-	return backups.Sort(transfer.WithoutOriginals(all)), nil
+	return backupset.Sort(transfer.WithoutOriginals(all)), nil
 }

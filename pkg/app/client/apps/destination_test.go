@@ -9,8 +9,8 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/corebox-os/corebox/pkg/app/saved"
-	"github.com/corebox-os/corebox/pkg/app/transfer"
+	"github.com/corebox-os/corebox/pkg/app/backup/savedcluster"
+	"github.com/corebox-os/corebox/pkg/app/backup/transfer"
 	"github.com/corebox-os/corebox/pkg/model/project"
 )
 
@@ -19,7 +19,7 @@ type savedDestination struct {
 	t         *testing.T
 	passwords map[string]string
 	snapshots map[string][]transfer.Snapshot
-	clusters  map[string]saved.Cluster // by snapshot
+	clusters  map[string]savedcluster.Cluster // by snapshot
 }
 
 func (d savedDestination) run(_ context.Context, runs []ResticRun) (results []ResticResult, err error) {
@@ -42,16 +42,16 @@ func (d savedDestination) run(_ context.Context, runs []ResticRun) (results []Re
 	return results, nil
 }
 
-func (d savedDestination) save(id string, c saved.Cluster) {
-	const repository = "/backups/" + saved.Name
-	c.Format, c.Backups.Schedule = saved.Format, "weekly"
+func (d savedDestination) save(id string, c savedcluster.Cluster) {
+	const repository = "/backups/" + savedcluster.Name
+	c.Format, c.Backups.Schedule = savedcluster.Format, "weekly"
 	d.passwords[repository], d.clusters[id] = "the-password", c
 	at := time.Unix(int64(len(d.clusters)), 0)
-	d.snapshots[repository] = append(d.snapshots[repository], transfer.Snapshot{ID: id, Time: at, Group: saved.Name, Tags: c.Tags(transfer.ByOperator)})
+	d.snapshots[repository] = append(d.snapshots[repository], transfer.Snapshot{ID: id, Time: at, Group: savedcluster.Name, Tags: c.Tags(transfer.ByOperator)})
 }
 
 func TestADestinationSaysWhatItHas(t *testing.T) {
-	d := savedDestination{t, map[string]string{}, map[string][]transfer.Snapshot{}, map[string]saved.Cluster{}}
+	d := savedDestination{t, map[string]string{}, map[string][]transfer.Snapshot{}, map[string]savedcluster.Cluster{}}
 	setting := func(password string) project.ClusterBackup {
 		return project.ClusterBackup{Backup: project.Backup{Repository: "/backups", Image: &project.Image{Pinned: "restic"}}, Password: password}
 	}
@@ -69,16 +69,16 @@ func TestADestinationSaysWhatItHas(t *testing.T) {
 	refused("the-password", "has the backups of applications, but no saved cluster")
 	refused("another", "the password does not open the repository")
 
-	d.save("a1", saved.Cluster{ID: "a", CAs: "first"})
-	d.save("a2", saved.Cluster{ID: "a", CAs: "rotated"})
+	d.save("a1", savedcluster.Cluster{ID: "a", CAs: "first"})
+	d.save("a2", savedcluster.Cluster{ID: "a", CAs: "rotated"})
 	refused("another", "the password does not open the repository")
 	r, err := read("the-password", "")
 	require.NoError(t, err)
 	require.Equal(t, []string{"a2", "rotated", "weekly", "the-password"}, []string{r.Snapshot.ID, r.Latest.CAs, r.Setting.Schedule, r.Setting.Password})
 	require.Contains(t, r.Alternatives(), "a1")
 
-	d.save("b1", saved.Cluster{ID: "b", CAs: "recovered", Replaces: []saved.Ancestor{{ID: "a", Time: time.Unix(2, 0)}}})
-	d.save("c1", saved.Cluster{ID: "c", CAs: "unrelated"})
+	d.save("b1", savedcluster.Cluster{ID: "b", CAs: "recovered", Replaces: []savedcluster.Ancestor{{ID: "a", Time: time.Unix(2, 0)}}})
+	d.save("c1", savedcluster.Cluster{ID: "c", CAs: "unrelated"})
 	refused("the-password", "several clusters")
 	r, err = read("the-password", "a1")
 	require.NoError(t, err)

@@ -10,7 +10,7 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
-	"github.com/corebox-os/corebox/pkg/app/saved"
+	"github.com/corebox-os/corebox/pkg/app/backup/savedcluster"
 	"github.com/corebox-os/corebox/pkg/app/store/blobstore"
 	"github.com/corebox-os/corebox/pkg/app/store/records"
 	"github.com/corebox-os/corebox/pkg/base/clock"
@@ -46,13 +46,13 @@ func (c *Client) measureImages(ctx context.Context, setting project.ClusterBacku
 	groups := c.groups()
 	var requests errgroup.Group
 	requests.SetLimit(parallel)
-	var found []*saved.Image
+	var found []*savedcluster.Image
 	unmatched := slices.Clone(setting.ExcludedImages)
 	for _, name := range slices.Sorted(maps.Keys(groups.Groups)) {
 		r := groups.InEffect(name)
 		services := groups.ServicesAt(ctx, name, r)
-		for _, image := range saved.PulledImages(services...) {
-			one, nodes := new(saved.Image), groups.NodesWithImage(r, services, image)
+		for _, image := range savedcluster.PulledImages(services...) {
+			one, nodes := new(savedcluster.Image), groups.NodesWithImage(r, services, image)
 			requests.Go(func() error {
 				*one, _, _ = blobstore.Inspect(ctx, c.Access, nodes, name, image) // its size is then unknown
 				return nil
@@ -62,14 +62,14 @@ func (c *Client) measureImages(ctx context.Context, setting project.ClusterBacku
 		}
 	}
 	_ = requests.Wait() // none fails
-	var included []saved.Image
+	var included []savedcluster.Image
 	for i, one := range found {
-		b.Images[i].Bytes = saved.SizeOf([]saved.Image{*one})
+		b.Images[i].Bytes = savedcluster.SizeOf([]savedcluster.Image{*one})
 		if !b.Images[i].IsExcluded {
 			included = append(included, *one)
 		}
 	}
-	b.ImageBytes = saved.SizeOf(included)
+	b.ImageBytes = savedcluster.SizeOf(included)
 	for _, pattern := range unmatched {
 		c.Warn(fmt.Sprintf("--exclude-image %s matches no image that runs today", pattern))
 	}
@@ -94,7 +94,7 @@ type SavedImages struct {
 	Why string `json:"why,omitempty"`
 }
 
-func savedImagesOf(r saved.Record) SavedImages {
+func savedImagesOf(r savedcluster.Record) SavedImages {
 	s := SavedImages{Count: r.Images.Count, Bytes: r.Images.Bytes, Lacking: r.Images.Lacking}
 	switch {
 	case len(s.Lacking) == 0:

@@ -10,15 +10,15 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/corebox-os/corebox/pkg/app/backup/savedcluster"
+	"github.com/corebox-os/corebox/pkg/app/backup/transfer"
 	"github.com/corebox-os/corebox/pkg/app/client/catalog"
 	"github.com/corebox-os/corebox/pkg/app/client/facts"
 	"github.com/corebox-os/corebox/pkg/app/client/nodeapi"
 	"github.com/corebox-os/corebox/pkg/app/client/plan"
 	"github.com/corebox-os/corebox/pkg/app/client/succession"
 	"github.com/corebox-os/corebox/pkg/app/rollout"
-	"github.com/corebox-os/corebox/pkg/app/saved"
 	"github.com/corebox-os/corebox/pkg/app/store/blobstore"
-	"github.com/corebox-os/corebox/pkg/app/transfer"
 	"github.com/corebox-os/corebox/pkg/model/datarecord"
 )
 
@@ -110,15 +110,15 @@ func (c *Client) loadSavedBlobs(ctx context.Context, name, replica string, diges
 		return err
 	}
 	sessions := nodeapi.Sessions{Transport: c.Nodes, Catalog: c.groups(), Say: c.Say}
-	listing, err := sessions.Call(ctx, name, replica, transfer.Request{Verb: transfer.ListCluster, Services: saved.Services(setting)})
+	listing, err := sessions.Call(ctx, name, replica, transfer.Request{Verb: transfer.ListCluster, Services: savedcluster.Services(setting)})
 	if err != nil {
 		return err
 	}
 	all := transfer.WithoutOriginals(listing.Snapshots)
 	slices.SortFunc(all, func(a, b transfer.Snapshot) int { return b.Time.Compare(a.Time) })
-	err = saved.ErrNone
+	err = savedcluster.ErrNone
 	for _, snapshot := range all[:min(len(all), attempts)] {
-		request := transfer.Request{Verb: transfer.LoadBlobs, Services: saved.Services(setting), Snapshot: snapshot.ID, Blobs: map[string][]string{name: digests}}
+		request := transfer.Request{Verb: transfer.LoadBlobs, Services: savedcluster.Services(setting), Snapshot: snapshot.ID, Blobs: map[string][]string{name: digests}}
 		_, err = sessions.Call(ctx, name, replica, request)
 		if err == nil || ctx.Err() != nil {
 			break

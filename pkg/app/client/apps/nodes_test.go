@@ -15,16 +15,16 @@ import (
 	"strings"
 	"time"
 
+	"github.com/corebox-os/corebox/pkg/app/backup/transfer"
 	"github.com/corebox-os/corebox/pkg/app/node/follower"
 	"github.com/corebox-os/corebox/pkg/app/store/keys"
 	"github.com/corebox-os/corebox/pkg/app/store/records"
-	"github.com/corebox-os/corebox/pkg/app/transfer"
 	"github.com/corebox-os/corebox/pkg/cluster/registry"
 	"github.com/corebox-os/corebox/pkg/model/project"
 )
 
 // This file is the model of a node. It does what it is told, with few guards, and notes the effects for the oracle.
-// The real node has its own generator in pkg/app/helper/internal/reconcile/execute. The cluster's mutex guards all nodes.
+// The real node has its own generator in pkg/app/reconcile/execute. The cluster's mutex guards all nodes.
 
 type node struct {
 	*cluster

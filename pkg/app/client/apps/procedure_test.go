@@ -6,9 +6,9 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/corebox-os/corebox/pkg/app/backup/savedcluster"
 	"github.com/corebox-os/corebox/pkg/app/client/plan"
 	"github.com/corebox-os/corebox/pkg/app/client/succession"
-	"github.com/corebox-os/corebox/pkg/app/saved"
 	"github.com/corebox-os/corebox/pkg/app/store/keys"
 	"github.com/corebox-os/corebox/pkg/app/store/records"
 	"github.com/corebox-os/corebox/pkg/cluster/registry"
@@ -82,7 +82,7 @@ func TestAClusterInUseTakesNoRecovery(t *testing.T) {
 func TestARecoveryRestoresOnlyTheOwnersEntries(t *testing.T) {
 	lost := lostShop(t)
 	from, c := lost.save(), lost.heir(t)
-	from.Cluster.Entries = []saved.Entry{{Key: []byte("/mine"), Value: []byte("1")}, {Key: []byte(layout.Nodes + "n9"), Value: []byte("{}")}}
+	from.Cluster.Entries = []savedcluster.Entry{{Key: []byte("/mine"), Value: []byte("1")}, {Key: []byte(layout.Nodes + "n9"), Value: []byte("{}")}}
 	require.ErrorContains(t, c.recover(from), "the cluster's own")
 	require.False(t, c.has(layout.Nodes+"n9"))
 	from.Cluster.Entries = from.Cluster.Entries[:1]
@@ -102,7 +102,7 @@ func TestOnlyOneCommandWritesAJournal(t *testing.T) {
 
 func TestTheSaveOfAReplacedReplicaCountsUntilItsSuccessorHasSaved(t *testing.T) {
 	s := records.Saving{Setting: &project.ClusterBackup{Backup: project.Backup{Repository: "s3:all"}, SavesCluster: true}, Revision: 7}
-	s.Records = map[string]saved.Record{"old": {Setting: 7, Snapshot: "earlier"}}
+	s.Records = map[string]savedcluster.Record{"old": {Setting: 7, Snapshot: "earlier"}}
 	m := records.New()
 	m.Nodes["new"], m.Live["new"] = registry.Node{Replica: true}, records.Abilities{}
 	for _, want := range []string{"old", "new"} {
@@ -110,7 +110,7 @@ func TestTheSaveOfAReplacedReplicaCountsUntilItsSuccessorHasSaved(t *testing.T) 
 		require.Empty(t, notice)
 		require.Len(t, saves, 1)
 		require.Equal(t, want, saves[0].Node)
-		s.Records["new"] = saved.Record{Setting: 7, Snapshot: "later"}
+		s.Records["new"] = savedcluster.Record{Setting: 7, Snapshot: "later"}
 	}
 }
 

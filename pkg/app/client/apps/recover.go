@@ -8,11 +8,11 @@ import (
 	"strings"
 	"time"
 
+	"github.com/corebox-os/corebox/pkg/app/backup/savedcluster"
+	"github.com/corebox-os/corebox/pkg/app/backup/transfer"
 	"github.com/corebox-os/corebox/pkg/app/client/plan"
 	"github.com/corebox-os/corebox/pkg/app/client/succession"
 	"github.com/corebox-os/corebox/pkg/app/rollout"
-	"github.com/corebox-os/corebox/pkg/app/saved"
-	"github.com/corebox-os/corebox/pkg/app/transfer"
 	"github.com/corebox-os/corebox/pkg/cluster/registry"
 	"github.com/corebox-os/corebox/pkg/model/datarecord"
 )
@@ -114,7 +114,7 @@ func (p *Procedure) planRestore(ctx context.Context) (err error) {
 	isFirst := p.journal.Revision == 0
 	if isFirst {
 		now := time.Now().UTC()
-		p.journal.Recovery = saved.Recovery{Cluster: f.SavedID, Snapshot: p.from.Snapshot.ID, Time: now, Replaces: p.from.descent(now), IsRehearsal: f.IsRehearsal}
+		p.journal.Recovery = savedcluster.Recovery{Cluster: f.SavedID, Snapshot: p.from.Snapshot.ID, Time: now, Replaces: p.from.descent(now), IsRehearsal: f.IsRehearsal}
 	}
 	to, err := p.successor()
 	if err != nil {

@@ -8,13 +8,13 @@ import (
 	"strings"
 	"time"
 
+	"github.com/corebox-os/corebox/pkg/app/backup/savedcluster"
+	"github.com/corebox-os/corebox/pkg/app/backup/transfer"
 	"github.com/corebox-os/corebox/pkg/app/client/facts"
 	"github.com/corebox-os/corebox/pkg/app/client/nodeapi"
 	"github.com/corebox-os/corebox/pkg/app/client/run"
 	"github.com/corebox-os/corebox/pkg/app/client/succession"
 	"github.com/corebox-os/corebox/pkg/app/rollout"
-	"github.com/corebox-os/corebox/pkg/app/saved"
-	"github.com/corebox-os/corebox/pkg/app/transfer"
 	"github.com/corebox-os/corebox/pkg/model/datarecord"
 )
 
@@ -184,7 +184,7 @@ func (p *Procedure) loadBlobs(ctx context.Context, name string) error {
 			replica = other
 		}
 	}
-	request := transfer.Request{Verb: transfer.LoadBlobs, Services: saved.Services(p.from.Setting), Snapshot: g.Snapshot, Blobs: map[string][]string{name: g.Blobs}}
+	request := transfer.Request{Verb: transfer.LoadBlobs, Services: savedcluster.Services(p.from.Setting), Snapshot: g.Snapshot, Blobs: map[string][]string{name: g.Blobs}}
 	sessions := nodeapi.Sessions{Transport: c.Nodes, Catalog: c.groups(), Say: c.Say}
 	if _, err := sessions.Call(ctx, name, replica, request); err != nil {
 		return fmt.Errorf("cannot get its built images and large files: %w", err)

@@ -17,12 +17,12 @@ import (
 	"github.com/stretchr/testify/require"
 	clientv3 "go.etcd.io/etcd/client/v3"
 
+	"github.com/corebox-os/corebox/pkg/app/backup/clustersaver"
+	"github.com/corebox-os/corebox/pkg/app/backup/savedcluster"
+	"github.com/corebox-os/corebox/pkg/app/backup/transfer"
 	"github.com/corebox-os/corebox/pkg/app/client/plan"
 	"github.com/corebox-os/corebox/pkg/app/client/succession"
-	"github.com/corebox-os/corebox/pkg/app/replica/clustersaver"
-	"github.com/corebox-os/corebox/pkg/app/saved"
 	"github.com/corebox-os/corebox/pkg/app/store/records"
-	"github.com/corebox-os/corebox/pkg/app/transfer"
 	"github.com/corebox-os/corebox/pkg/cluster/local"
 	"github.com/corebox-os/corebox/pkg/cluster/pki"
 	"github.com/corebox-os/corebox/pkg/cluster/registry"
@@ -67,7 +67,7 @@ func (c *cluster) save() *SavedCluster {
 	}
 	s.Report = func(all ...finding.Finding) { require.Empty(c.t, all) }
 	s.Run(ctx)
-	read, err := saved.Decode(bytes.NewReader(file))
+	read, err := savedcluster.Decode(bytes.NewReader(file))
 	require.NoError(c.t, err)
 	r := &SavedCluster{Cluster: read, Snapshot: transfer.Snapshot{ID: "saved", Time: read.Time}, Setting: setting, Snapshots: map[string][]transfer.Snapshot{}}
 	for _, made := range c.snapshots {
@@ -237,7 +237,7 @@ func (c *cluster) secret() string {
 	reply, err := c.store.Get(c.t.Context(), layout.SecretValues+"token")
 	require.NoError(c.t, err)
 	require.Len(c.t, reply.Kvs, 1, "the secret is missing")
-	s, err := saved.Cluster{Secrets: map[string]json.RawMessage{"token": reply.Kvs[0].Value}}.Secret("token")
+	s, err := savedcluster.Cluster{Secrets: map[string]json.RawMessage{"token": reply.Kvs[0].Value}}.Secret("token")
 	require.NoError(c.t, err)
 	return string(s.Value)
 }
@@ -398,7 +398,7 @@ func TestAnEarlierStateGetsNoDataThatItsServerHasSavedAfterItsReplacement(t *tes
 	lost.succeed(yes(Intent{Verb: BackUp}))
 	lost.snapshots[1].Time = time.Now().Add(time.Hour)
 	from := lost.save()
-	next := saved.Cluster{ID: "next", Replaces: from.Cluster.Descent(time.Now().Add(time.Minute))}
+	next := savedcluster.Cluster{ID: "next", Replaces: from.Cluster.Descent(time.Now().Add(time.Minute))}
 	from.others = []transfer.Snapshot{{Tags: next.Tags(transfer.ByOperator)}}
 	planned := func() *plan.GroupRecovery {
 		p, err := from.Plan(RecoveryTarget{Name: "n2"}, RecoveryOptions{})

@@ -8,8 +8,8 @@ import (
 	"slices"
 	"time"
 
+	"github.com/corebox-os/corebox/pkg/app/backup/savedcluster"
 	"github.com/corebox-os/corebox/pkg/app/runs"
-	"github.com/corebox-os/corebox/pkg/app/saved"
 	"github.com/corebox-os/corebox/pkg/app/store/records"
 	"github.com/corebox-os/corebox/pkg/base/clock"
 )
@@ -59,7 +59,7 @@ func savesOf(s records.Saving, m *records.Cache) (all []ClusterSave, notice stri
 		if s.Setting == nil || r.Setting != s.Revision || r.LacksDirectory {
 			continue
 		}
-		one := ClusterSave{Node: node, Repository: saved.Repository(*s.Setting).Repository, Snapshot: r.Snapshot, Time: r.Time, Gaps: r.Gaps}
+		one := ClusterSave{Node: node, Repository: savedcluster.Repository(*s.Setting).Repository, Snapshot: r.Snapshot, Time: r.Time, Gaps: r.Gaps}
 		one.Images = savedImagesOf(r)
 		one.Failure, one.KeepsExpired, one.isInDirectory = r.Failure, r.KeepsExpired, s.Setting.IsInDirectory()
 		if one.isInDirectory || isTakingOver || node == savers[0] {

@@ -9,7 +9,7 @@ import (
 
 	clientv3 "go.etcd.io/etcd/client/v3"
 
-	"github.com/corebox-os/corebox/pkg/app/saved"
+	"github.com/corebox-os/corebox/pkg/app/backup/savedcluster"
 	"github.com/corebox-os/corebox/pkg/app/store/keys"
 	"github.com/corebox-os/corebox/pkg/model/layout"
 	"github.com/corebox-os/corebox/pkg/model/project"
@@ -53,7 +53,7 @@ func (c *Catalog) WithAccess(ctx context.Context, group string, services []proje
 
 // SetBackups stores the setting, or deletes it for nil. It fails with ErrStale if that has changed since it was read.
 func (w Writer) SetBackups(ctx context.Context, c *Catalog, setting *project.ClusterBackup) error {
-	ops := []clientv3.Op{clientv3.OpDelete(layout.Backups), clientv3.OpDelete(layout.BackupsAccess), clientv3.OpDelete(saved.Records, clientv3.WithPrefix())}
+	ops := []clientv3.Op{clientv3.OpDelete(layout.Backups), clientv3.OpDelete(layout.BackupsAccess), clientv3.OpDelete(savedcluster.Records, clientv3.WithPrefix())}
 	if setting != nil {
 		public, _ := json.Marshal(setting.Public()) // no field can fail
 		whole, _ := json.Marshal(setting)           // likewise

@@ -12,10 +12,10 @@ import (
 	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
 	clientv3 "go.etcd.io/etcd/client/v3"
 
-	"github.com/corebox-os/corebox/pkg/app/saved"
+	"github.com/corebox-os/corebox/pkg/app/backup/savedcluster"
+	"github.com/corebox-os/corebox/pkg/app/backup/transfer"
 	"github.com/corebox-os/corebox/pkg/app/store/keys"
 	"github.com/corebox-os/corebox/pkg/app/store/records"
-	"github.com/corebox-os/corebox/pkg/app/transfer"
 	"github.com/corebox-os/corebox/pkg/base/clock"
 )
 
@@ -51,8 +51,8 @@ func (w Writer) WithClaim(ctx context.Context, c *Catalog, store *clientv3.Clien
 		}
 		for _, node := range nodes {
 			value.Blobs[node] = append(value.Blobs[node], e.Blobs...)
-			for _, image := range saved.PulledImages(p.Services[p.Index(e.Name)]) {
-				value.Blobs[node] = append(value.Blobs[node], saved.ImageKey(group, image))
+			for _, image := range savedcluster.PulledImages(p.Services[p.Index(e.Name)]) {
+				value.Blobs[node] = append(value.Blobs[node], savedcluster.ImageKey(group, image))
 			}
 		}
 	}

@@ -10,10 +10,10 @@ import (
 	"strings"
 	"time"
 
-	"github.com/corebox-os/corebox/pkg/app/backups"
+	"github.com/corebox-os/corebox/pkg/app/backup/backupset"
+	"github.com/corebox-os/corebox/pkg/app/backup/transfer"
 	"github.com/corebox-os/corebox/pkg/app/client/catalog"
 	"github.com/corebox-os/corebox/pkg/app/client/plan"
-	"github.com/corebox-os/corebox/pkg/app/transfer"
 	"github.com/corebox-os/corebox/pkg/base/size"
 	"github.com/corebox-os/corebox/pkg/model/project"
 )
@@ -101,7 +101,7 @@ func (r *Reader) listAll(ctx context.Context, p catalog.Project, name, node stri
 	if err != nil {
 		return nil, fmt.Errorf("%w of service %s: %w", errUnlisted, name, err)
 	}
-	all = backups.Sort(all) // release 0.8.0 goes by their times
+	all = backupset.Sort(all) // release 0.8.0 goes by their times
 	if r.listed == nil {
 		r.listed = map[string][]transfer.Snapshot{}
 	}
@@ -141,9 +141,9 @@ func describeAll(listing []transfer.Snapshot) map[string]Snapshot {
 		isRead[s.Group] = true
 	}
 	for group := range isRead {
-		for _, b := range backups.Read(listing, group) {
+		for _, b := range backupset.Read(listing, group) {
 			lacks := b.Lacks()
-			maps.DeleteFunc(lacks, func(_, why string) bool { return why != backups.Failed })
+			maps.DeleteFunc(lacks, func(_, why string) bool { return why != backupset.Failed })
 			for _, s := range b.Snapshots {
 				one := all[s.ID]
 				one.IsUnfinished, one.Lacks = false, slices.Sorted(maps.Keys(lacks))
@@ -160,7 +160,7 @@ func DescribeSnapshot(s transfer.Snapshot) string {
 	if s.Bytes() > 0 {
 		details = append(details, size.Human(uint64(s.Bytes())))
 	}
-	if flaw := backups.FlawOf(s); flaw != "" {
+	if flaw := backupset.FlawOf(s); flaw != "" {
 		details = append(details, "it "+flaw)
 	}
 	if s.Number() > 0 {

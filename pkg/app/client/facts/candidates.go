@@ -8,17 +8,17 @@ import (
 	"slices"
 	"time"
 
-	"github.com/corebox-os/corebox/pkg/app/backups"
+	"github.com/corebox-os/corebox/pkg/app/backup/backupset"
+	"github.com/corebox-os/corebox/pkg/app/backup/transfer"
 	"github.com/corebox-os/corebox/pkg/app/client/plan"
 	"github.com/corebox-os/corebox/pkg/app/rollout"
-	"github.com/corebox-os/corebox/pkg/app/transfer"
 	"github.com/corebox-os/corebox/pkg/model/project"
 )
 
 // This file reads in a group's history where the data of a snapshot comes from.
 
 // pastFor describes the latest snapshot of a service.
-func (r *restoration) pastFor(ctx context.Context, from backups.Source) backups.Past {
+func (r *restoration) pastFor(ctx context.Context, from backupset.Source) backupset.Past {
 	owner, latest := from.Owner, from.Latest()
 	history := &restoration{Reader: r.Reader, group: owner.Group}
 	past := history.pastOf(ctx, owner.Service, latest)
@@ -30,7 +30,7 @@ func (r *restoration) pastFor(ctx context.Context, from backups.Source) backups.
 	return past
 }
 
-func (r *restoration) pastOf(ctx context.Context, service string, latest transfer.Snapshot) (past backups.Past) {
+func (r *restoration) pastOf(ctx context.Context, service string, latest transfer.Snapshot) (past backupset.Past) {
 	past.Began, past.FromNothing = r.beginningOf(ctx, service, latest.Time)
 	bad, harm := r.failedMigration(ctx, latest), "was taken after revision %d had failed, whose migration may have changed the data"
 	if bad.Number == 0 {

@@ -7,7 +7,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/corebox-os/corebox/pkg/app/backups"
+	"github.com/corebox-os/corebox/pkg/app/backup/backupset"
 	"github.com/corebox-os/corebox/pkg/app/client/catalog"
 	"github.com/corebox-os/corebox/pkg/app/client/internal/rewind"
 	"github.com/corebox-os/corebox/pkg/app/client/plan"
@@ -65,7 +65,7 @@ func (r *restoration) chooseDefinitions(ctx context.Context, sources []source) e
 }
 
 func (r *restoration) checkImages(ctx context.Context, sources []source) error {
-	oldest := slices.MinFunc(sources, func(a, b source) int { return backups.Compare(a.Snapshot, b.Snapshot) })
+	oldest := slices.MinFunc(sources, func(a, b source) int { return backupset.Compare(a.Snapshot, b.Snapshot) })
 	for _, from := range sources {
 		own, isKnown := from.recorded(from.service)
 		if !isKnown || oldest.written == nil || oldest.written.Revision == from.written.Revision {

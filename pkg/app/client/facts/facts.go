@@ -12,11 +12,11 @@ import (
 	"fmt"
 	"time"
 
-	"github.com/corebox-os/corebox/pkg/app/backups"
+	"github.com/corebox-os/corebox/pkg/app/backup/backupset"
+	"github.com/corebox-os/corebox/pkg/app/backup/transfer"
 	"github.com/corebox-os/corebox/pkg/app/client/catalog"
 	"github.com/corebox-os/corebox/pkg/app/client/internal/view"
 	"github.com/corebox-os/corebox/pkg/app/client/plan"
-	"github.com/corebox-os/corebox/pkg/app/transfer"
 	"github.com/corebox-os/corebox/pkg/base/clock"
 )
 
@@ -55,7 +55,7 @@ type Change struct {
 	// Proved has, by restored service, the last snapshot that has passed a trial, other than the snapshot that the service gets.
 	Proved map[string]transfer.Snapshot
 	// Origins has, by restored service, the backup that its data continues.
-	Origins map[string]backups.Origin
+	Origins map[string]backupset.Origin
 	// WayBack names the snapshot from before the upgrade that a rollback takes back, and is empty if there is none.
 	WayBack string
 	// Source is where the data comes from if the application moves in.

@@ -8,12 +8,12 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/corebox-os/corebox/pkg/app/backups"
+	"github.com/corebox-os/corebox/pkg/app/backup/backupset"
+	"github.com/corebox-os/corebox/pkg/app/backup/transfer"
 	"github.com/corebox-os/corebox/pkg/app/client/catalog"
 	"github.com/corebox-os/corebox/pkg/app/client/internal/rewind"
 	"github.com/corebox-os/corebox/pkg/app/client/internal/view"
 	"github.com/corebox-os/corebox/pkg/app/client/plan"
-	"github.com/corebox-os/corebox/pkg/app/transfer"
 	"github.com/corebox-os/corebox/pkg/model/project"
 )
 
@@ -163,7 +163,7 @@ func (r *restoration) inOrderOfFetching(sources []source) []source {
 	if r.Snapshot != "" {
 		unnamed = sources[1:]
 	}
-	slices.SortStableFunc(unnamed, func(a, b source) int { return backups.Compare(b.Snapshot, a.Snapshot) })
+	slices.SortStableFunc(unnamed, func(a, b source) int { return backupset.Compare(b.Snapshot, a.Snapshot) })
 	return sources
 }
 

@@ -7,11 +7,11 @@ import (
 	"fmt"
 	"slices"
 
-	"github.com/corebox-os/corebox/pkg/app/backups"
+	"github.com/corebox-os/corebox/pkg/app/backup/backupset"
+	"github.com/corebox-os/corebox/pkg/app/backup/transfer"
 	"github.com/corebox-os/corebox/pkg/app/client/internal/rewind"
 	"github.com/corebox-os/corebox/pkg/app/client/plan"
 	"github.com/corebox-os/corebox/pkg/app/runs"
-	"github.com/corebox-os/corebox/pkg/app/transfer"
 	"github.com/corebox-os/corebox/pkg/model/project"
 )
 
@@ -73,17 +73,17 @@ func (r *restoration) chooseSnapshots(ctx context.Context) (sources []source, er
 }
 
 // pick returns the restored services, first those whose snapshots the operator has named.
-func (r *restoration) pick(ctx context.Context, cluster string, lists map[string][]transfer.Snapshot) (names []string, picks map[string]backups.Pick, err error) {
+func (r *restoration) pick(ctx context.Context, cluster string, lists map[string][]transfer.Snapshot) (names []string, picks map[string]backupset.Pick, err error) {
 	q, err := r.query(ctx, cluster, lists)
 	if err != nil {
 		return nil, nil, err
 	}
-	choice, err := backups.Choose(q)
-	if doubt, isInDoubt := errors.AsType[*backups.Doubt](err); isInDoubt {
+	choice, err := backupset.Choose(q)
+	if doubt, isInDoubt := errors.AsType[*backupset.Doubt](err); isInDoubt {
 		const format = "cannot restore service %s, so nothing has changed: %w"
 		return nil, nil, fmt.Errorf(format, doubt.Service, r.choice().CheckCandidates(q.Sources[0].Owner.Cluster, doubt.Candidates))
 	}
-	if errors.Is(err, backups.ErrUnknown) {
+	if errors.Is(err, backupset.ErrUnknown) {
 		err = fmt.Errorf("%w; %s", err, adviseOnSnapshots)
 	}
 	if err != nil {
@@ -92,7 +92,7 @@ func (r *restoration) pick(ctx context.Context, cluster string, lists map[string
 	for _, note := range choice.Notes {
 		r.notef("%s", note)
 	}
-	picks = map[string]backups.Pick{}
+	picks = map[string]backupset.Pick{}
 	var others []string
 	for i, name := range r.restored {
 		picks[name] = choice.Picks[i]
@@ -107,11 +107,11 @@ func (r *restoration) pick(ctx context.Context, cluster string, lists map[string
 
 const adviseOnSnapshots = "'appctl snapshots' lists those that --snapshot takes"
 
-func (r *restoration) query(ctx context.Context, cluster string, lists map[string][]transfer.Snapshot) (q backups.Query, err error) {
+func (r *restoration) query(ctx context.Context, cluster string, lists map[string][]transfer.Snapshot) (q backupset.Query, err error) {
 	var repositories []plan.Repository
 	isNumber := false
 	for _, name := range r.restored {
-		from := backups.Source{Owner: transfer.Owner{Cluster: cluster, Group: r.owner(), Service: name}, Listing: lists[name]}
+		from := backupset.Source{Owner: transfer.Owner{Cluster: cluster, Group: r.owner(), Service: name}, Listing: lists[name]}
 		from.Owner.Cluster, err = r.makerOf(ctx, from.Owner, from.Listing)
 		if err != nil {
 			return q, err
@@ -121,7 +121,7 @@ func (r *restoration) query(ctx context.Context, cluster string, lists map[strin
 		}
 		q.Sources = append(q.Sources, from)
 		repositories = append(repositories, plan.Repository{Service: name, Snapshots: ofService(r.saved(), name, from.Listing), IsShared: r.inherits(name)})
-		isNumber = isNumber || backups.NumberIn(from.Listing, r.Snapshot) > 0
+		isNumber = isNumber || backupset.NumberIn(from.Listing, r.Snapshot) > 0
 	}
 	if r.Snapshot != "" {
 		q.Named = []string{r.Snapshot}
@@ -130,16 +130,16 @@ func (r *restoration) query(ctx context.Context, cluster string, lists map[strin
 		return q, nil
 	}
 	at, err := r.choice().IndexOfNamed(repositories)
-	if named, unknown := backups.Find(repositories[at].Snapshots, r.Snapshot); unknown == nil { // it may have had other names then
+	if named, unknown := backupset.Find(repositories[at].Snapshots, r.Snapshot); unknown == nil { // it may have had other names then
 		q.Sources[at].Owner.Group, q.Sources[at].Owner.Service = named.Group, named.Service()
 	}
 	return q, err
 }
 
 // noteOrigin is for the record of the service's next backup.
-func (r *restoration) noteOrigin(service string, o backups.Origin) {
+func (r *restoration) noteOrigin(service string, o backupset.Origin) {
 	if r.change.Origins == nil {
-		r.change.Origins = map[string]backups.Origin{}
+		r.change.Origins = map[string]backupset.Origin{}
 	}
 	r.change.Origins[service] = o
 }

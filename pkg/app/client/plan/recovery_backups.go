@@ -7,12 +7,12 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/corebox-os/corebox/pkg/app/backups"
-	"github.com/corebox-os/corebox/pkg/app/transfer"
+	"github.com/corebox-os/corebox/pkg/app/backup/backupset"
+	"github.com/corebox-os/corebox/pkg/app/backup/transfer"
 	"github.com/corebox-os/corebox/pkg/model/project"
 )
 
-// This file finds the repository and the names of each service's backups in a Recovery, and has package backups choose.
+// This file finds the repository and the names of each service's backups in a Recovery, and has package backupset choose.
 
 // unchosen stands in the table for the data of an application whose backup is in doubt.
 const unchosen = "you have to choose a backup"
@@ -26,7 +26,7 @@ func (r *GroupRecovery) listingsOf(s project.Service) []string {
 }
 
 // sourcesOf returns a source for each name of the application under which a service has complete snapshots, the present one first.
-func (r *GroupRecovery) sourcesOf(lost LostCluster, s project.Service) (found []backups.Source) {
+func (r *GroupRecovery) sourcesOf(lost LostCluster, s project.Service) (found []backupset.Source) {
 	for _, name := range append([]string{r.Name}, r.Former...) {
 		isTakenAgain := slices.ContainsFunc(lost.Groups, func(g SavedGroup) bool { return g.Name == name })
 		if name != r.Name && isTakenAgain { // so its snapshots may be another application's
@@ -41,14 +41,14 @@ func (r *GroupRecovery) sourcesOf(lost LostCluster, s project.Service) (found []
 	return found
 }
 
-func (l LostCluster) source(key, group, service string) backups.Source {
+func (l LostCluster) source(key, group, service string) backupset.Source {
 	owner := transfer.Owner{Cluster: l.ID, Group: group, Service: service}
-	return backups.Source{Owner: owner, Listing: l.Listings[key].Snapshots, Past: backups.Past{Line: append(slices.Clone(l.Ancestors), l.ID), Replaced: l.Replaced}}
+	return backupset.Source{Owner: owner, Listing: l.Listings[key].Snapshots, Past: backupset.Past{Line: append(slices.Clone(l.Ancestors), l.ID), Replaced: l.Replaced}}
 }
 
 // sourceOf chooses among the application's names. Their repositories share no counter, and the present name may have older
 // backups than a former one: of this application before it was renamed twice, or of a removed one.
-func (r *GroupRecovery) sourceOf(lost LostCluster, s project.Service) (from backups.Source, exists bool) {
+func (r *GroupRecovery) sourceOf(lost LostCluster, s project.Service) (from backupset.Source, exists bool) {
 	all := r.sourcesOf(lost, s)
 	if len(all) == 0 {
 		return from, false
@@ -58,7 +58,7 @@ func (r *GroupRecovery) sourceOf(lost LostCluster, s project.Service) (from back
 	}
 	from = all[0]
 	if isSavedSince := from.Owner.Group == r.Name && from.Latest().Time.After(r.Revision.Time); !isSavedSince {
-		from = slices.MaxFunc(all, func(a, b backups.Source) int { return a.Latest().Time.Compare(b.Latest().Time) })
+		from = slices.MaxFunc(all, func(a, b backupset.Source) int { return a.Latest().Time.Compare(b.Latest().Time) })
 	}
 	if from.Owner.Group != r.Name {
 		r.checkFormer(lost, from.Latest(), all[0].Latest())
@@ -79,21 +79,21 @@ func (r *GroupRecovery) checkFormer(lost LostCluster, former, present transfer.S
 	if !isOfThisCluster || !hasWrongClock || len(r.named) > 0 {
 		return
 	}
-	doubt := backups.Doubt{Service: former.Service(), Candidates: []backups.Candidate{
+	doubt := backupset.Doubt{Service: former.Service(), Candidates: []backupset.Candidate{
 		{Snapshot: present, Reasons: []string{"the latest under the present name"}},
 		{Snapshot: former, Reasons: []string{"the latest under the former name " + former.Group + ", which is dated later"}},
 	}}
 	r.refuseInDoubt(&doubt)
 }
 
-func (r *GroupRecovery) refuseInDoubt(doubt *backups.Doubt) {
+func (r *GroupRecovery) refuseInDoubt(doubt *backupset.Doubt) {
 	r.unknown = unchosen
 	r.refusef("%v; run this command again with your choice: %s", doubt, doubt.Advice("--data-from"))
 }
 
 // isNamedIn reports whether one of the operator's choices is in the repository of a source, and under its application's name.
-func (r *GroupRecovery) isNamedIn(from backups.Source) bool {
-	return slices.ContainsFunc(r.named, func(name string) bool { return backups.Has(from.Listing, from.Owner.Group, name) })
+func (r *GroupRecovery) isNamedIn(from backupset.Source) bool {
+	return slices.ContainsFunc(r.named, func(name string) bool { return backupset.Has(from.Listing, from.Owner.Group, name) })
 }
 
 // assignChoice gives a value of --data-from to the one application that has such a backup.
@@ -106,7 +106,7 @@ func (c Recovery) assignChoice(lost LostCluster, choice string) error {
 	for _, r := range c.Groups {
 		hasIt := func(s project.Service) bool {
 			all := append(r.sourcesOf(lost, s), lost.source(r.listingsOf(s)[0], r.Name, s.Name))
-			return slices.ContainsFunc(all, func(from backups.Source) bool { return backups.Has(from.Listing, from.Owner.Group, name) })
+			return slices.ContainsFunc(all, func(from backupset.Source) bool { return backupset.Has(from.Listing, from.Owner.Group, name) })
 		}
 		if (!hasApplication || application == r.Name) && slices.ContainsFunc(r.services, hasIt) {
 			found = append(found, r)
@@ -122,7 +122,7 @@ func (c Recovery) assignChoice(lost LostCluster, choice string) error {
 
 // chooseBackup takes one backup for all services. If the owner has to choose it, only this application waits.
 func (r *GroupRecovery) chooseBackup(lost LostCluster, to Successor) {
-	q := backups.Query{Named: r.named}
+	q := backupset.Query{Named: r.named}
 	var services []project.Service
 	for _, s := range r.services {
 		if s.Tasks().Backup == nil {
@@ -138,8 +138,8 @@ func (r *GroupRecovery) chooseBackup(lost LostCluster, to Successor) {
 			q.Sources, services = append(q.Sources, from), append(services, s)
 		}
 	}
-	choice, err := backups.Choose(q)
-	if doubt, isInDoubt := errors.AsType[*backups.Doubt](err); isInDoubt {
+	choice, err := backupset.Choose(q)
+	if doubt, isInDoubt := errors.AsType[*backupset.Doubt](err); isInDoubt {
 		r.refuseInDoubt(doubt)
 		return
 	}
@@ -186,10 +186,10 @@ func (d Definitions) Orphans(s project.Service, all []transfer.Snapshot) []trans
 }
 
 // inheritSnapshots is for a service without any. Only the operator knows whether it is a former service with a new name.
-func (r *GroupRecovery) inheritSnapshots(lost LostCluster, s project.Service, to Successor) (from backups.Source, exists bool) {
+func (r *GroupRecovery) inheritSnapshots(lost LostCluster, s project.Service, to Successor) (from backupset.Source, exists bool) {
 	orphans, key := r.orphansFor(lost, s), r.listingsOf(s)[0]
 	for _, id := range r.named {
-		if named, err := backups.Find(orphans, id); err == nil && backups.NumberIn(orphans, id) == 0 {
+		if named, err := backupset.Find(orphans, id); err == nil && backupset.NumberIn(orphans, id) == 0 {
 			r.notef("service %s gets the data of the former service %s", s.Name, named.Service())
 			return lost.source(key, r.Name, named.Service()), true
 		}

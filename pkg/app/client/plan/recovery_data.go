@@ -7,8 +7,8 @@ import (
 	"strings"
 	"time"
 
-	"github.com/corebox-os/corebox/pkg/app/backups"
-	"github.com/corebox-os/corebox/pkg/app/transfer"
+	"github.com/corebox-os/corebox/pkg/app/backup/backupset"
+	"github.com/corebox-os/corebox/pkg/app/backup/transfer"
 	"github.com/corebox-os/corebox/pkg/model/project"
 )
 
@@ -23,7 +23,7 @@ type DataSource struct {
 	// IsOutdated says that another revision than the saved one has written the data.
 	IsOutdated bool
 	IsNamed    bool // by the operator
-	Origin     backups.Origin
+	Origin     backupset.Origin
 	// Dumps are the other snapshots that a restore of this one may need or advise.
 	Dumps []transfer.Snapshot
 
@@ -46,7 +46,7 @@ func (r *GroupRecovery) chooseData(lost LostCluster, to Successor) {
 	}
 }
 
-func (r *GroupRecovery) takeSnapshot(lost LostCluster, s project.Service, pick backups.Pick) {
+func (r *GroupRecovery) takeSnapshot(lost LostCluster, s project.Service, pick backupset.Pick) {
 	from := DataSource{Snapshot: pick.Snapshot, Service: s.Name, IsNamed: pick.IsNamed, Origin: pick.Origin}
 	if from.Group != r.Name && s.Tasks().Backup.IsInherited {
 		from.From = from.Group

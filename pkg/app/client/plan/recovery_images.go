@@ -3,7 +3,7 @@ package plan
 import (
 	"slices"
 
-	"github.com/corebox-os/corebox/pkg/app/saved"
+	"github.com/corebox-os/corebox/pkg/app/backup/savedcluster"
 	"github.com/corebox-os/corebox/pkg/base/size"
 	"github.com/corebox-os/corebox/pkg/model/project"
 )
@@ -13,7 +13,7 @@ import (
 // A PulledImage is an image of a SavedGroup that has come from a registry.
 type PulledImage struct {
 	project.Image
-	Copy saved.Image // it has no Blobs if the destination has none
+	Copy savedcluster.Image // it has no Blobs if the destination has none
 	// Lookup is what the registry says of an image without a Copy.
 	Lookup project.Lookup
 }
@@ -42,7 +42,7 @@ func (r *GroupRecovery) checkImages(to Successor) {
 
 // imageNotes says what the destination may have to supply.
 func (c Recovery) imageNotes() []string {
-	var copies []saved.Image
+	var copies []savedcluster.Image
 	for _, r := range c.Groups {
 		for _, i := range r.Images {
 			if !r.IsBack && r.Obstacle == "" && !slices.Contains(r.doubtful, i.Name) {
@@ -50,7 +50,7 @@ func (c Recovery) imageNotes() []string {
 			}
 		}
 	}
-	bytes := saved.SizeOf(copies)
+	bytes := savedcluster.SizeOf(copies)
 	if bytes == 0 {
 		return nil
 	}

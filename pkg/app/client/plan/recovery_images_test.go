@@ -6,13 +6,13 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/corebox-os/corebox/pkg/app/saved"
+	"github.com/corebox-os/corebox/pkg/app/backup/savedcluster"
 	"github.com/corebox-os/corebox/pkg/model/project"
 )
 
 func TestARecoveryPromisesOnlyAnApplicationWhoseImagesItCanGet(t *testing.T) {
 	image := project.Image{Name: "db:1", Pinned: "docker.io/library/db:1@sha256:0a"}
-	forARM := saved.Image{Architecture: "arm64", Blobs: []project.Blob{{Digest: "1", Size: 3 << 20}}}
+	forARM := savedcluster.Image{Architecture: "arm64", Blobs: []project.Blob{{Digest: "1", Size: 3 << 20}}}
 	own := forARM
 	own.Architecture = "amd64"
 	const doubtful = "comes back only if it can pull db:1"
@@ -37,7 +37,7 @@ func TestARecoveryPromisesOnlyAnApplicationWhoseImagesItCanGet(t *testing.T) {
 }
 
 func TestACopyFitsUnlessItsArchitectureIsKnownToBeWrong(t *testing.T) {
-	forARM, pinned := saved.Image{Architecture: "arm64", Blobs: []project.Blob{{Digest: "1"}}}, project.Image{Name: "db:1", Platform: "linux/arm64"}
+	forARM, pinned := savedcluster.Image{Architecture: "arm64", Blobs: []project.Blob{{Digest: "1"}}}, project.Image{Name: "db:1", Platform: "linux/arm64"}
 	check := func(image PulledImage, architecture string) *GroupRecovery {
 		r := &GroupRecovery{SavedGroup: SavedGroup{Images: []PulledImage{image}}}
 		r.checkImages(Successor{Architecture: architecture})

@@ -10,9 +10,9 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/corebox-os/corebox/pkg/app/backups"
+	"github.com/corebox-os/corebox/pkg/app/backup/backupset"
+	"github.com/corebox-os/corebox/pkg/app/backup/transfer"
 	"github.com/corebox-os/corebox/pkg/app/rollout"
-	"github.com/corebox-os/corebox/pkg/app/transfer"
 	"github.com/corebox-os/corebox/pkg/cluster/registry"
 	"github.com/corebox-os/corebox/pkg/model/project"
 	"github.com/corebox-os/corebox/pkg/testbed/projecttest"
@@ -265,7 +265,7 @@ func TestOnlyTheApplicationInDoubtWaits(t *testing.T) {
 		}
 	}
 	require.Equal(t, []string{"shopsecond"}, sourcesOf(l.plan().Find("shop")), "whose time is earlier")
-	require.Equal(t, backups.Origin{Parent: 2, Settled: 2}, l.plan().Find("shop").Sources[0].Origin)
+	require.Equal(t, backupset.Origin{Parent: 2, Settled: 2}, l.plan().Find("shop").Sources[0].Origin)
 
 	l.Groups[1].Restored, l.Groups[1].Revision.Number = map[string]string{"db": "shopfirst"}, 4
 	require.Equal(t, []string{"shop"}, l.plan().Left())

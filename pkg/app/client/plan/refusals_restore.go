@@ -10,8 +10,8 @@ import (
 	"text/tabwriter"
 	"time"
 
-	"github.com/corebox-os/corebox/pkg/app/backups"
-	"github.com/corebox-os/corebox/pkg/app/transfer"
+	"github.com/corebox-os/corebox/pkg/app/backup/backupset"
+	"github.com/corebox-os/corebox/pkg/app/backup/transfer"
 	"github.com/corebox-os/corebox/pkg/base/size"
 	"github.com/corebox-os/corebox/pkg/model/advice"
 	"github.com/corebox-os/corebox/pkg/model/project"
@@ -70,7 +70,7 @@ func (r RestoreChoice) CheckHome(e project.Entry, isLost bool) error {
 }
 
 // CheckCandidates refuses to guess which snapshot is meant, and lists the candidates. own is the ID of this cluster.
-func (r RestoreChoice) CheckCandidates(own string, candidates []backups.Candidate) error {
+func (r RestoreChoice) CheckCandidates(own string, candidates []backupset.Candidate) error {
 	rows := "  ID\tTIME\tSIZE\tTABLES\tCLUSTER\tBACKUP\tWHY\n"
 	commands := "to choose one, run one of these with your other options:"
 	for _, c := range candidates {

@@ -10,7 +10,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/corebox-os/corebox/pkg/app/transfer"
+	"github.com/corebox-os/corebox/pkg/app/backup/transfer"
 )
 
 func TestAMoveWhoseLastCopyFailsInstallsNothing(t *testing.T) {

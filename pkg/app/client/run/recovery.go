@@ -11,10 +11,10 @@ import (
 
 	clientv3 "go.etcd.io/etcd/client/v3"
 
+	"github.com/corebox-os/corebox/pkg/app/backup/savedcluster"
 	"github.com/corebox-os/corebox/pkg/app/client/plan"
 	"github.com/corebox-os/corebox/pkg/app/client/succession"
 	"github.com/corebox-os/corebox/pkg/app/rollout"
-	"github.com/corebox-os/corebox/pkg/app/saved"
 	"github.com/corebox-os/corebox/pkg/app/store/keys"
 	"github.com/corebox-os/corebox/pkg/app/store/records"
 	"github.com/corebox-os/corebox/pkg/cluster/authority"
@@ -57,7 +57,7 @@ func (r Runner) Forgive(ctx context.Context, name string) error {
 
 // RestoreBase writes what the groups of a saved cluster need. The setting for backups comes LAST: with it the cluster begins
 // to save itself. A secret or a destination that the owner has set after an interruption stays.
-func (r Runner) RestoreBase(ctx context.Context, from saved.Cluster, setting project.ClusterBackup, p plan.Recovery) error {
+func (r Runner) RestoreBase(ctx context.Context, from savedcluster.Cluster, setting project.ClusterBackup, p plan.Recovery) error {
 	if err := r.restoreSettings(ctx, from.Settings); err != nil {
 		return fmt.Errorf("cannot restore the cluster's settings: %w", err)
 	}
@@ -110,7 +110,7 @@ func (r Runner) restoreSettings(ctx context.Context, text json.RawMessage) error
 	return err
 }
 
-func (r Runner) restoreSecret(ctx context.Context, from saved.Cluster, name string, isReselected bool) error {
+func (r Runner) restoreSecret(ctx context.Context, from savedcluster.Cluster, name string, isReselected bool) error {
 	then, err := from.Secret(name)
 	if err != nil {
 		return err
@@ -127,7 +127,7 @@ func (r Runner) restoreSecret(ctx context.Context, from saved.Cluster, name stri
 	return err
 }
 
-func (r Runner) restoreEntries(ctx context.Context, entries []saved.Entry) error {
+func (r Runner) restoreEntries(ctx context.Context, entries []savedcluster.Entry) error {
 	batches, err := succession.Batches(entries)
 	if err != nil {
 		return err

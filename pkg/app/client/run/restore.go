@@ -9,13 +9,13 @@ import (
 
 	"github.com/dustin/go-humanize/english"
 
-	"github.com/corebox-os/corebox/pkg/app/backups"
+	"github.com/corebox-os/corebox/pkg/app/backup/backupset"
+	"github.com/corebox-os/corebox/pkg/app/backup/transfer"
 	"github.com/corebox-os/corebox/pkg/app/client/catalog"
 	"github.com/corebox-os/corebox/pkg/app/client/facts"
 	"github.com/corebox-os/corebox/pkg/app/client/plan"
 	"github.com/corebox-os/corebox/pkg/app/rollout"
 	"github.com/corebox-os/corebox/pkg/app/runs"
-	"github.com/corebox-os/corebox/pkg/app/transfer"
 	"github.com/corebox-os/corebox/pkg/model/project"
 )
 
@@ -159,7 +159,7 @@ func (r *restore) noteInRuns(ctx context.Context) {
 	for _, e := range r.Project.Entries(r.services) {
 		task := runs.BackupOf(r.name, r.Project.Services[r.Project.Index(e.Name)])
 		last, err := task.Read(ctx, r.Status.Store)
-		var restored *backups.Origin // nil after an undo, which goes on from the last backup
+		var restored *backupset.Origin // nil after an undo, which goes on from the last backup
 		if origin, isKnown := r.Origins[e.Name]; isKnown {
 			restored = &origin
 		}

@@ -9,11 +9,11 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/corebox-os/corebox/pkg/app/backup/savedcluster"
 	"github.com/corebox-os/corebox/pkg/app/client/appstatus"
 	"github.com/corebox-os/corebox/pkg/app/client/catalog"
 	"github.com/corebox-os/corebox/pkg/app/client/facts"
 	"github.com/corebox-os/corebox/pkg/app/client/plan"
-	"github.com/corebox-os/corebox/pkg/app/saved"
 	"github.com/corebox-os/corebox/pkg/app/store/records"
 	"github.com/corebox-os/corebox/pkg/cluster/escrow"
 	"github.com/corebox-os/corebox/pkg/cluster/pki"
@@ -44,7 +44,7 @@ func TestARecoveryKeepsKeysRevoked(t *testing.T) {
 	name, fingerprint := hex.EncodeToString(digest), "SHA256:"+base64.RawStdEncoding.EncodeToString(digest)
 	record, err := json.Marshal(revocation.Record{Key: fingerprint, IsRevoked: true})
 	require.NoError(t, err)
-	from := saved.Cluster{Settings: json.RawMessage(settings), RevokedKeys: map[string]json.RawMessage{name: record}}
+	from := savedcluster.Cluster{Settings: json.RawMessage(settings), RevokedKeys: map[string]json.RawMessage{name: record}}
 	from.VolumeKeys = map[string]json.RawMessage{"n1/ab": json.RawMessage(`{"node": "n1", "key": "generated"}`)}
 	restore := func() (stored revocation.Record) {
 		require.NoError(t, r.RestoreBase(t.Context(), from, project.ClusterBackup{}, plan.Recovery{}))

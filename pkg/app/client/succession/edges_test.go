@@ -6,7 +6,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/corebox-os/corebox/pkg/app/saved"
+	"github.com/corebox-os/corebox/pkg/app/backup/savedcluster"
 	"github.com/corebox-os/corebox/pkg/cluster/registry"
 )
 
@@ -39,8 +39,8 @@ func TestAGroupThatIsAwayHasNoJobs(t *testing.T) {
 }
 
 func TestABatchMayBeFull(t *testing.T) {
-	half := saved.Entry{Key: []byte("k"), Value: make([]byte, 256<<10-1)}
-	batches, err := Batches([]saved.Entry{half, half})
+	half := savedcluster.Entry{Key: []byte("k"), Value: make([]byte, 256<<10-1)}
+	batches, err := Batches([]savedcluster.Entry{half, half})
 	require.NoError(t, err)
 	require.Len(t, batches, 1)
 }

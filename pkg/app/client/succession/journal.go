@@ -3,7 +3,7 @@ package succession
 import (
 	"slices"
 
-	"github.com/corebox-os/corebox/pkg/app/saved"
+	"github.com/corebox-os/corebox/pkg/app/backup/savedcluster"
 	"github.com/corebox-os/corebox/pkg/cluster/registry"
 	"github.com/corebox-os/corebox/pkg/model/layout"
 )
@@ -34,7 +34,7 @@ type Journal struct {
 
 	// These are for Restore. Until the new cluster has a store, the journal is JournalFile on its first node.
 
-	saved.Recovery // which the nodes read too
+	savedcluster.Recovery // which the nodes read too
 	// CA is only in that file. It is the fingerprint of the new cluster's, because a node may leave that and start another.
 	CA string `json:"ca,omitempty"`
 }

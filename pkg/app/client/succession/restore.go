@@ -10,8 +10,8 @@ import (
 
 	"github.com/dustin/go-humanize/english"
 
+	"github.com/corebox-os/corebox/pkg/app/backup/savedcluster"
 	"github.com/corebox-os/corebox/pkg/app/client/plan"
-	"github.com/corebox-os/corebox/pkg/app/saved"
 	"github.com/corebox-os/corebox/pkg/model/datarecord"
 	"github.com/corebox-os/corebox/pkg/model/layout"
 	"github.com/corebox-os/corebox/pkg/model/project"
@@ -159,7 +159,7 @@ func (j Journal) checkRehearsal(isWanted bool) error {
 
 // Batches divides the owner's saved entries into transactions. It refuses a key of the cluster's own, which could admit
 // nodes or run containers: whoever can write to the destination may have added it.
-func Batches(entries []saved.Entry) (all [][]saved.Entry, err error) {
+func Batches(entries []savedcluster.Entry) (all [][]savedcluster.Entry, err error) {
 	const maxOps, maxBytes = 100, 512 << 10 // below the store's limits
 	bytes := 0
 	for _, e := range entries {

@@ -11,8 +11,8 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/corebox-os/corebox/pkg/app/backup/savedcluster"
 	"github.com/corebox-os/corebox/pkg/app/client/plan"
-	"github.com/corebox-os/corebox/pkg/app/saved"
 	"github.com/corebox-os/corebox/pkg/cluster/registry"
 	"github.com/corebox-os/corebox/pkg/model/advice"
 	"github.com/corebox-os/corebox/pkg/model/layout"
@@ -109,13 +109,13 @@ func TestAClientOfALostClusterWaitsForItsServer(t *testing.T) {
 }
 
 func TestASavedClusterWritesNoKeyOfTheClustersOwn(t *testing.T) {
-	entries := slices.Repeat([]saved.Entry{{Key: []byte("/mine")}}, 101)
-	large := saved.Entry{Key: []byte("/large"), Value: make([]byte, 600<<10)}
+	entries := slices.Repeat([]savedcluster.Entry{{Key: []byte("/mine")}}, 101)
+	large := savedcluster.Entry{Key: []byte("/large"), Value: make([]byte, 600<<10)}
 	batches, err := Batches(append(entries, large, large))
 	require.NoError(t, err)
-	require.Equal(t, [][]saved.Entry{entries[:100], entries[100:], {large}, {large}}, batches)
+	require.Equal(t, [][]savedcluster.Entry{entries[:100], entries[100:], {large}, {large}}, batches)
 
-	batches, err = Batches(append(entries, saved.Entry{Key: []byte(layout.Nodes + "intruder")}))
+	batches, err = Batches(append(entries, savedcluster.Entry{Key: []byte(layout.Nodes + "intruder")}))
 	require.ErrorContains(t, err, "the cluster's own")
 	require.Empty(t, batches)
 }
@@ -150,14 +150,14 @@ func TestOnlyAServerInNoClusterOrInThisRecoveryIsTaken(t *testing.T) {
 }
 
 func TestWhichClustersMustBeOff(t *testing.T) {
-	lost, latest := saved.Cluster{ID: "lost"}, saved.Cluster{ID: "latest"}
-	require.Equal(t, []saved.Cluster{lost, latest}, Server{}.Predecessors(RestoreRequest{}, lost, latest))
-	require.Equal(t, []saved.Cluster{lost}, Server{IsMember: true}.Predecessors(RestoreRequest{}, lost, latest))
+	lost, latest := savedcluster.Cluster{ID: "lost"}, savedcluster.Cluster{ID: "latest"}
+	require.Equal(t, []savedcluster.Cluster{lost, latest}, Server{}.Predecessors(RestoreRequest{}, lost, latest))
+	require.Equal(t, []savedcluster.Cluster{lost}, Server{IsMember: true}.Predecessors(RestoreRequest{}, lost, latest))
 	require.Empty(t, Server{}.Predecessors(RestoreRequest{IsRehearsal: true}, lost, latest))
 }
 
 func TestNamesOutlastACluster(t *testing.T) {
-	one, two := saved.Cluster{Nodes: []saved.Node{{Name: "n1"}}}, saved.Cluster{Nodes: make([]saved.Node, 2)}
+	one, two := savedcluster.Cluster{Nodes: []savedcluster.Node{{Name: "n1"}}}, savedcluster.Cluster{Nodes: make([]savedcluster.Node, 2)}
 	require.Equal(t, "n1", Server{}.Name(RestoreRequest{}, one, "host"))
 	require.Equal(t, "host", Server{}.Name(RestoreRequest{}, two, "host"))
 	require.Equal(t, "given", Server{}.Name(RestoreRequest{Name: "given"}, one, "host"))

@@ -8,7 +8,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/corebox-os/corebox/pkg/app/saved"
+	"github.com/corebox-os/corebox/pkg/app/backup/savedcluster"
 	"github.com/corebox-os/corebox/pkg/cluster/registry"
 )
 
@@ -66,7 +66,7 @@ func (s Server) Check(r RestoreRequest) error {
 }
 
 // Name returns the name of the server's node. The only lost node passes its own on, because projects may name it.
-func (s Server) Name(r RestoreRequest, lost saved.Cluster, hostname string) string {
+func (s Server) Name(r RestoreRequest, lost savedcluster.Cluster, hostname string) string {
 	if len(lost.Nodes) == 1 {
 		hostname = lost.Nodes[0].Name
 	}
@@ -74,14 +74,14 @@ func (s Server) Name(r RestoreRequest, lost saved.Cluster, hostname string) stri
 }
 
 // Predecessors returns the clusters that must not respond. latest is what the saved cluster or a successor has saved last.
-func (s Server) Predecessors(r RestoreRequest, lost, latest saved.Cluster) []saved.Cluster {
+func (s Server) Predecessors(r RestoreRequest, lost, latest savedcluster.Cluster) []savedcluster.Cluster {
 	switch {
 	case r.IsRehearsal:
 		return nil
 	case s.IsMember: // the latest cluster is its own
-		return []saved.Cluster{lost}
+		return []savedcluster.Cluster{lost}
 	}
-	return []saved.Cluster{lost, latest}
+	return []savedcluster.Cluster{lost, latest}
 }
 
 // PreferredContext chooses among the contexts of one cluster, and returns "" if there is none.

@@ -15,11 +15,11 @@ import (
 
 	"github.com/sirupsen/logrus"
 
-	"github.com/corebox-os/corebox/pkg/app/saved"
+	"github.com/corebox-os/corebox/pkg/app/backup/savedcluster"
+	"github.com/corebox-os/corebox/pkg/app/backup/transfer"
 	"github.com/corebox-os/corebox/pkg/app/store/blobstore"
 	"github.com/corebox-os/corebox/pkg/app/store/keys"
 	"github.com/corebox-os/corebox/pkg/app/store/records"
-	"github.com/corebox-os/corebox/pkg/app/transfer"
 	"github.com/corebox-os/corebox/pkg/cluster/local"
 	"github.com/corebox-os/corebox/pkg/model/layout"
 	"github.com/corebox-os/corebox/pkg/model/project"
@@ -87,7 +87,7 @@ func (d *Depot) mayPull(ctx context.Context, chain []*x509.Certificate, group, k
 	return d.runs(ctx, n, group, func(e *project.Entry) bool {
 		s := d.service(ctx, group, e.Part)
 		e.Private = e.Private || s.RegistryAuth != "" // its login is a secret, which a node cannot earn by labels of its own
-		return slices.ContainsFunc(s.Images, func(i project.Image) bool { return saved.ImageKey(group, i) == key })
+		return slices.ContainsFunc(s.Images, func(i project.Image) bool { return savedcluster.ImageKey(group, i) == key })
 	})
 }
 
@@ -120,8 +120,8 @@ func (d *Depot) copyImage(ctx context.Context, group, key string) error {
 	for _, e := range m.Services {
 		services = append(services, d.service(ctx, group, e.Part))
 	}
-	images := saved.PulledImages(services...)
-	at := slices.IndexFunc(images, func(i project.Image) bool { return saved.ImageKey(group, i) == key })
+	images := savedcluster.PulledImages(services...)
+	at := slices.IndexFunc(images, func(i project.Image) bool { return savedcluster.ImageKey(group, i) == key })
 	if at < 0 {
 		return nil
 	}
@@ -157,7 +157,7 @@ func (d *Depot) loadImage(ctx context.Context, group, key string) error {
 	}
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), loadTime)
 	defer cancel()
-	request := transfer.Request{Verb: transfer.LoadImages, Services: saved.Services(setting), Blobs: map[string][]string{group: {key}}}
+	request := transfer.Request{Verb: transfer.LoadImages, Services: savedcluster.Services(setting), Blobs: map[string][]string{group: {key}}}
 	if _, err := d.Call(ctx, request); err != nil {
 		return err
 	}

@@ -11,12 +11,12 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/corebox-os/corebox/pkg/app/backup/savedcluster"
+	"github.com/corebox-os/corebox/pkg/app/backup/transfer"
 	"github.com/corebox-os/corebox/pkg/app/rollout"
-	"github.com/corebox-os/corebox/pkg/app/saved"
 	"github.com/corebox-os/corebox/pkg/app/store/blobstore"
 	"github.com/corebox-os/corebox/pkg/app/store/keys"
 	"github.com/corebox-os/corebox/pkg/app/store/records"
-	"github.com/corebox-os/corebox/pkg/app/transfer"
 	"github.com/corebox-os/corebox/pkg/cluster/caller/callertest"
 	"github.com/corebox-os/corebox/pkg/model/layout"
 	"github.com/corebox-os/corebox/pkg/model/project"
@@ -43,13 +43,13 @@ func TestANodeGetsTheSavedImagesOfItsOwnServices(t *testing.T) {
 	layer, foreign, searches := write("layer"), write("of another service"), 0
 	f.depot.Call = func(_ context.Context, r transfer.Request) (transfer.Reply, error) {
 		searches++
-		if key := r.Blobs["shop"][0]; key == saved.ImageKey("shop", own) {
-			return transfer.Reply{}, f.depot.blobs().AddImage("shop", saved.Image{Key: key, Blobs: []project.Blob{{Digest: layer}}})
+		if key := r.Blobs["shop"][0]; key == savedcluster.ImageKey("shop", own) {
+			return transfer.Reply{}, f.depot.blobs().AddImage("shop", savedcluster.Image{Key: key, Blobs: []project.Blob{{Digest: layer}}})
 		}
 		return transfer.Reply{}, nil
 	}
 	node := f.as(layout.Node)
-	pathOf := func(i project.Image) string { return blobstore.ImagePath("shop", saved.ImageKey("shop", i)) }
+	pathOf := func(i project.Image) string { return blobstore.ImagePath("shop", savedcluster.ImageKey("shop", i)) }
 
 	require.NotContains(t, f.ask(node, http.MethodGet, pathOf(own), "").Body.String(), layer)
 	for range 2 {
@@ -62,9 +62,9 @@ func TestANodeGetsTheSavedImagesOfItsOwnServices(t *testing.T) {
 	require.Equal(t, http.StatusForbidden, f.ask(node, http.MethodPost, pathOf(other), "").Code)
 	require.Equal(t, http.StatusForbidden, f.ask(f.deployer("ci", true), http.MethodGet, pathOf(own), "").Code)
 	require.Equal(t, http.StatusBadRequest, f.ask(node, http.MethodPut, pathOf(own), "").Code)
-	require.Equal(t, http.StatusBadRequest, f.ask(node, http.MethodGet, blobstore.ImagePath("-", saved.ImageKey("-", own)), "").Code)
+	require.Equal(t, http.StatusBadRequest, f.ask(node, http.MethodGet, blobstore.ImagePath("-", savedcluster.ImageKey("-", own)), "").Code)
 
-	claim, err := json.Marshal(transfer.Claim{Blobs: map[string][]string{callertest.Name: {saved.ImageKey("shop", other)}}})
+	claim, err := json.Marshal(transfer.Claim{Blobs: map[string][]string{callertest.Name: {savedcluster.ImageKey("shop", other)}}})
 	require.NoError(t, err)
 	f.put(transfer.ClaimKey("shop"), string(claim))
 	require.Equal(t, http.StatusOK, f.ask(node, http.MethodGet, pathOf(other), "").Code, "a move expects it there")
@@ -87,6 +87,6 @@ func TestALabelOfItsOwnGetsANodeNoPrivateImage(t *testing.T) {
 		part, err := json.Marshal(project.Service{Images: []project.Image{image}, RegistryAuth: c.login})
 		require.NoError(t, err)
 		f.put(keys.Part("shop", partID(1)), string(project.Pack(part)))
-		require.Equal(t, c.want, f.ask(f.as(layout.Node), http.MethodGet, blobstore.ImagePath("shop", saved.ImageKey("shop", image)), "").Code, name)
+		require.Equal(t, c.want, f.ask(f.as(layout.Node), http.MethodGet, blobstore.ImagePath("shop", savedcluster.ImageKey("shop", image)), "").Code, name)
 	}
 }

@@ -14,44 +14,44 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"github.com/corebox-os/corebox/pkg/app/saved"
+	"github.com/corebox-os/corebox/pkg/app/backup/savedcluster"
 	"github.com/corebox-os/corebox/pkg/base/atomicfile"
 	"github.com/corebox-os/corebox/pkg/base/size"
 )
 
-// This file keeps a replica's copies of registries' images. The file with the saved.Image is written AFTER its blobs, and keeps
+// This file keeps a replica's copies of registries' images. The file with the savedcluster.Image is written AFTER its blobs, and keeps
 // Sweep from them.
 
 // Image returns a copy if the replica has all of it.
-func (s Store) Image(group, key string) (i saved.Image, isWhole bool) {
-	text, err := os.ReadFile(s.File(group, key+saved.ImageSuffix))
+func (s Store) Image(group, key string) (i savedcluster.Image, isWhole bool) {
+	text, err := os.ReadFile(s.File(group, key+savedcluster.ImageSuffix))
 	if err != nil {
 		return i, false
 	}
-	i, err = saved.DecodeImage(text, key)
+	i, err = savedcluster.DecodeImage(text, key)
 	if err != nil {
-		return saved.Image{}, false
+		return savedcluster.Image{}, false
 	}
 	for _, digest := range i.Digests() {
 		if _, err := os.Stat(s.File(group, digest)); err != nil {
-			return saved.Image{}, false
+			return savedcluster.Image{}, false
 		}
 	}
 	return i, true
 }
 
 // AddImage comes after the blobs.
-func (s Store) AddImage(group string, i saved.Image) error {
-	return atomicfile.Write(s.File(group, i.Key+saved.ImageSuffix), i.Encode(), 0o600)
+func (s Store) AddImage(group string, i savedcluster.Image) error {
+	return atomicfile.Write(s.File(group, i.Key+savedcluster.ImageSuffix), i.Encode(), 0o600)
 }
 
 // CopyImage takes an image from an engine. What this node has already is linked, and takes no space.
-func (s Store) CopyImage(ctx context.Context, group string, i saved.Image, from Engine) error {
+func (s Store) CopyImage(ctx context.Context, group string, i savedcluster.Image, from Engine) error {
 	ctx, cancel := context.WithTimeout(ctx, transferTime)
 	defer cancel()
 	missing := s.Gather(ctx, group, i.Digests(), Sources{Local: true}).Missing
 	if len(missing) > 0 {
-		if err := s.requireSpace(saved.SizeOf([]saved.Image{i})); err != nil {
+		if err := s.requireSpace(savedcluster.SizeOf([]savedcluster.Image{i})); err != nil {
 			return err
 		}
 	}
@@ -76,16 +76,16 @@ func (s Store) requireSpace(bytes int64) error {
 
 // eachImage calls use with the group and the key of each copy.
 func (s Store) eachImage(use func(group, key string)) {
-	files, _ := filepath.Glob(s.File("*", "*"+saved.ImageSuffix)) // the pattern is valid
+	files, _ := filepath.Glob(s.File("*", "*"+savedcluster.ImageSuffix)) // the pattern is valid
 	for _, file := range files {
-		use(filepath.Base(filepath.Dir(file)), strings.TrimSuffix(filepath.Base(file), saved.ImageSuffix))
+		use(filepath.Base(filepath.Dir(file)), strings.TrimSuffix(filepath.Base(file), savedcluster.ImageSuffix))
 	}
 }
 
 // DropImages leaves the copies with other keys to Sweep, after their Grace.
 func (s Store) DropImages(isWanted map[string]bool) {
 	s.eachImage(func(group, key string) {
-		file := s.File(group, key+saved.ImageSuffix)
+		file := s.File(group, key+savedcluster.ImageSuffix)
 		if info, err := os.Stat(file); err == nil && !isWanted[key] && time.Since(info.ModTime()) > Grace {
 			_ = os.Remove(file) // the next call tries again
 		}
@@ -97,7 +97,7 @@ func (s Store) imageFiles() map[string]bool {
 	files := map[string]bool{}
 	s.eachImage(func(group, key string) {
 		i, isWhole := s.Image(group, key)
-		files[s.File(group, key+saved.ImageSuffix)] = isWhole
+		files[s.File(group, key+savedcluster.ImageSuffix)] = isWhole
 		for _, digest := range i.Digests() {
 			files[s.File(group, digest)] = true
 		}

@@ -7,18 +7,18 @@ import (
 
 	clientv3 "go.etcd.io/etcd/client/v3"
 
-	"github.com/corebox-os/corebox/pkg/app/saved"
+	"github.com/corebox-os/corebox/pkg/app/backup/savedcluster"
 	"github.com/corebox-os/corebox/pkg/model/layout"
 )
 
 // ReadRecovery returns the zero value for a cluster that is no recovery, or whose record is damaged. It needs no quorum.
-func ReadRecovery(ctx context.Context, store clientv3.KV) (r saved.Recovery, err error) {
+func ReadRecovery(ctx context.Context, store clientv3.KV) (r savedcluster.Recovery, err error) {
 	reply, err := store.Get(ctx, layout.Recovery, clientv3.WithSerializable())
 	if err != nil {
 		return r, fmt.Errorf("cannot tell whether the cluster is a recovery: %w", err)
 	}
 	if len(reply.Kvs) == 0 || json.Unmarshal(reply.Kvs[0].Value, &r) != nil {
-		return saved.Recovery{}, nil
+		return savedcluster.Recovery{}, nil
 	}
 	return r, nil
 }

@@ -9,7 +9,7 @@ import (
 
 	clientv3 "go.etcd.io/etcd/client/v3"
 
-	"github.com/corebox-os/corebox/pkg/app/saved"
+	"github.com/corebox-os/corebox/pkg/app/backup/savedcluster"
 	"github.com/corebox-os/corebox/pkg/app/store/keys"
 	"github.com/corebox-os/corebox/pkg/model/layout"
 	"github.com/corebox-os/corebox/pkg/model/project"
@@ -22,22 +22,22 @@ const RenamedFrom = "renamed from "
 type Saving struct {
 	Setting  *project.ClusterBackup // without its credentials; nil if there is none
 	Revision int64                  // of the Setting
-	Recovery saved.Recovery
-	Records  map[string]saved.Record // by node
+	Recovery savedcluster.Recovery
+	Records  map[string]savedcluster.Record // by node
 }
 
 // SavingReads returns the operations whose reply SavingIn takes.
 func SavingReads() []clientv3.Op {
-	return []clientv3.Op{clientv3.OpGet(layout.Backups), clientv3.OpGet(layout.Recovery), clientv3.OpGet(saved.Records, clientv3.WithPrefix())}
+	return []clientv3.Op{clientv3.OpGet(layout.Backups), clientv3.OpGet(layout.Recovery), clientv3.OpGet(savedcluster.Records, clientv3.WithPrefix())}
 }
 
 // SavingIn takes a Recovery that it cannot read for a rehearsal, which must write nothing to the destination.
 func SavingIn(reply *clientv3.TxnResponse) Saving {
-	s := Saving{Records: map[string]saved.Record{}}
+	s := Saving{Records: map[string]savedcluster.Record{}}
 	for _, response := range reply.Responses {
 		for _, kv := range response.GetResponseRange().Kvs {
 			key := string(kv.Key)
-			Decode(s.Records, saved.Records, key, kv.Value)
+			Decode(s.Records, savedcluster.Records, key, kv.Value)
 			if key == layout.Backups && json.Unmarshal(kv.Value, &s.Setting) == nil {
 				s.Revision = kv.ModRevision
 			}

@@ -20,8 +20,8 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"github.com/corebox-os/corebox/pkg/app/backup/restic"
 	"github.com/corebox-os/corebox/pkg/app/client/apps"
-	"github.com/corebox-os/corebox/pkg/app/restic"
 )
 
 // This file runs restic once, in a chroot.

@@ -16,7 +16,7 @@ import (
 
 	"golang.org/x/crypto/ssh"
 
-	"github.com/corebox-os/corebox/pkg/app/saved"
+	"github.com/corebox-os/corebox/pkg/app/backup/savedcluster"
 	"github.com/corebox-os/corebox/pkg/cluster/pki"
 	"github.com/corebox-os/corebox/pkg/model/layout"
 )
@@ -33,7 +33,7 @@ type Former struct {
 }
 
 // FormerOf returns the ways to the nodes of some saved clusters, and their names.
-func FormerOf(clusters []saved.Cluster) (f Former, names map[netip.Addr]string) {
+func FormerOf(clusters []savedcluster.Cluster) (f Former, names map[netip.Addr]string) {
 	names = map[netip.Addr]string{}
 	for _, c := range clusters {
 		f.CAs += c.CAs

@@ -1,0 +1,284 @@
+//go:build !client
+
+package clustersaver
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"maps"
+	"os"
+	"slices"
+	"strings"
+	"time"
+
+	"go.etcd.io/etcd/api/v3/mvccpb"
+	clientv3 "go.etcd.io/etcd/client/v3"
+
+	"github.com/corebox-os/corebox/pkg/app/backup/savedcluster"
+	"github.com/corebox-os/corebox/pkg/app/rollout"
+	"github.com/corebox-os/corebox/pkg/app/store/blobstore"
+	"github.com/corebox-os/corebox/pkg/app/store/keys"
+	"github.com/corebox-os/corebox/pkg/app/store/records"
+	"github.com/corebox-os/corebox/pkg/cluster/escrow"
+	"github.com/corebox-os/corebox/pkg/cluster/mirror"
+	"github.com/corebox-os/corebox/pkg/cluster/registry"
+	"github.com/corebox-os/corebox/pkg/model/layout"
+	"github.com/corebox-os/corebox/pkg/model/project"
+)
+
+// This file reads what is saved. Below layout.Reserved it asks only for keys that it names, so a new key stays out.
+
+const (
+	notificationsKey = layout.Notifications + "settings"
+	kubernetesKey    = layout.KubernetesSetup + "spec"
+
+	// Kubernetes keeps its CAs and its token in two secrets. Its group would start a kubelet without them.
+	kubernetesGroup = "kubernetes"
+	kubernetesCA    = "kubernetes-ca"
+	kubernetesJoin  = "kubernetes-join"
+)
+
+// configuration has the keys whose change may change what is saved. The documents and parts change with keys.Rollouts.
+func configuration() []mirror.Range {
+	return []mirror.Range{
+		{Key: layout.Backups}, {Key: layout.Recovery}, {Key: layout.Settings}, {Key: layout.Trust}, {Key: notificationsKey}, {Key: kubernetesKey},
+		mirror.Prefix(layout.Nodes), mirror.Prefix(keys.Rollouts), mirror.Prefix(layout.SecretValues), mirror.Prefix(layout.RevokedKeys),
+		mirror.Prefix(layout.Places), mirror.Prefix(layout.Owed), mirror.Prefix(escrow.VolumeKeysPrefix),
+	}
+}
+
+// An export reads the store as it was at one revision.
+type export struct {
+	store    *clientv3.Client
+	revision int64
+	blobs    blobstore.Store
+
+	savedcluster.Cluster
+}
+
+// errDamaged is a fault of one item.
+var errDamaged = errors.New("the store has lost or damaged its definition; deploy it again")
+
+func (e *export) each(ctx context.Context, r mirror.Range, use func(key string, value []byte)) error {
+	_, err := mirror.Read(ctx, e.store, r, e.revision, func(kv *mvccpb.KeyValue) error {
+		use(string(kv.Key), kv.Value)
+		return nil
+	})
+	return err
+}
+
+// get returns nil for a key that does not exist.
+func (e *export) get(ctx context.Context, key string) (value []byte, err error) {
+	err = e.each(ctx, mirror.Range{Key: key}, func(_ string, found []byte) { value = found })
+	return value, err
+}
+
+func (e *export) run(ctx context.Context) error {
+	for _, step := range []func(context.Context) error{e.readSettings, e.readNodes, e.readSecrets, e.readRevokedKeys, e.readVolumeKeys, e.readGroups, e.readEntries} {
+		if err := step(ctx); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func (e *export) readSettings(ctx context.Context) error {
+	read, err := registry.ReadKeys(ctx, e.store, clientv3.WithRev(e.revision))
+	if err != nil {
+		return err
+	}
+	s := read.Settings
+	s.Replicas, s.Reserved, s.TakenOver = nil, nil, time.Time{}
+	e.Settings, _ = json.Marshal(s) // no field can fail
+	e.CAs = read.Trust.CAs
+	notifications, err := e.get(ctx, notificationsKey)
+	if err != nil {
+		return err
+	}
+	if json.Valid(notifications) { // package notify takes anything else for no settings
+		e.Notifications = notifications
+	}
+	spec, err := e.get(ctx, kubernetesKey)
+	e.HasKubernetes = spec != nil
+	return err
+}
+
+func (e *export) readNodes(ctx context.Context) error {
+	return e.each(ctx, mirror.Prefix(layout.Nodes), func(_ string, value []byte) {
+		var n registry.Node
+		if json.Unmarshal(value, &n) == nil {
+			e.Nodes = append(e.Nodes, savedcluster.Node{Name: n.Name, Address: n.Address, MachineID: n.MachineID, Labels: n.Labels, Granted: n.Granted, IsReplica: n.Replica})
+		}
+	})
+}
+
+func (e *export) readSecrets(ctx context.Context) error {
+	e.Secrets = map[string]json.RawMessage{}
+	return e.each(ctx, mirror.Prefix(layout.SecretValues), func(key string, value []byte) {
+		switch name := strings.TrimPrefix(key, layout.SecretValues); {
+		case name == kubernetesCA, name == kubernetesJoin:
+			e.HasKubernetes = true
+		case json.Valid(value):
+			e.Secrets[name] = value
+		default:
+			e.Gaps = append(e.Gaps, fmt.Sprintf("it lacks the secret %s, which is damaged; delete it and set it again", name))
+		}
+	})
+}
+
+func (e *export) readRevokedKeys(ctx context.Context) error {
+	e.RevokedKeys = map[string]json.RawMessage{}
+	return e.each(ctx, mirror.Prefix(layout.RevokedKeys), func(key string, value []byte) {
+		if json.Valid(value) { // the nodes skip a damaged record too
+			e.RevokedKeys[strings.TrimPrefix(key, layout.RevokedKeys)] = value
+		}
+	})
+}
+
+func (e *export) readVolumeKeys(ctx context.Context) error {
+	e.VolumeKeys = map[string]json.RawMessage{}
+	return e.each(ctx, mirror.Prefix(escrow.VolumeKeysPrefix), func(key string, value []byte) {
+		if json.Valid(value) {
+			e.VolumeKeys[strings.TrimPrefix(key, escrow.VolumeKeysPrefix)] = value
+		} else {
+			e.Gaps = append(e.Gaps, fmt.Sprintf("it lacks the key of a volume, because %s is damaged; delete that", key))
+		}
+	})
+}
+
+func (e *export) readGroups(ctx context.Context) error {
+	m := records.New()
+	for _, prefix := range []string{keys.Specs, keys.Rollouts} {
+		err := e.each(ctx, mirror.Prefix(prefix), func(key string, value []byte) {
+			m.Put(key, value, e.revision, false) // which ignores what it cannot read
+			if !json.Valid(value) {
+				e.noteDamaged(strings.TrimPrefix(key, prefix))
+			}
+		})
+		if err != nil {
+			return err
+		}
+	}
+	for _, prefix := range []string{layout.Nodes, layout.Places, layout.Owed} {
+		if err := e.each(ctx, mirror.Prefix(prefix), func(key string, value []byte) { m.Put(key, value, e.revision, false) }); err != nil {
+			return err
+		}
+	}
+	e.Groups = map[string]savedcluster.Group{}
+	for _, name := range slices.Sorted(maps.Keys(m.Groups)) {
+		r := toSave(m.Groups[name], m.Rollouts[name])
+		if r.Digest == "" || e.HasKubernetes && name == kubernetesGroup {
+			continue
+		}
+		g, err := e.readGroup(ctx, name, r)
+		if errors.Is(err, errDamaged) {
+			e.noteDamaged(name)
+			continue
+		}
+		if err != nil {
+			return err
+		}
+		g.Former, g.Places = formerNames(m.Groups, name), m.PlacesOf(name, r)
+		g.Blobs = e.obtain(ctx, name, g.Blobs)
+		e.Groups[name] = g
+	}
+	return nil
+}
+
+func (e *export) noteDamaged(group string) {
+	e.Gaps = append(e.Gaps, fmt.Sprintf("it lacks %s, because %v", group, errDamaged))
+}
+
+// toSave returns the last revision that was done. A first revision that has failed with data of its own has none before it.
+func toSave(g rollout.Group, state rollout.Rollout) rollout.Revision {
+	r := state.Stable
+	if r.Digest == "" && state.Phase == rollout.Paused {
+		r = state.Target
+	}
+	if kept, exists := records.KeepLocks(g).Find(r.Number); exists {
+		r.Routes = kept.Routes
+	}
+	return r
+}
+
+func formerNames(groups map[string]rollout.Group, name string) (names []string) {
+	for current := name; ; {
+		former := ""
+		for _, r := range groups[current].Revisions {
+			if from, isRename := strings.CutPrefix(r.Note, records.RenamedFrom); isRename {
+				former = from
+			}
+		}
+		if former == "" || former == name || slices.Contains(names, former) {
+			return names
+		}
+		names, current = append(names, former), former
+	}
+}
+
+func (e *export) readGroup(ctx context.Context, name string, r rollout.Revision) (g savedcluster.Group, err error) {
+	g.Revision, _ = json.Marshal(r) // it was JSON before
+	g.Document, err = e.require(ctx, keys.Document(name, r.Digest))
+	if err != nil || !g.IsApplication() {
+		return g, err
+	}
+	m, err := project.ParseManifest(g.Document)
+	if err != nil || registry.CheckName(name) != nil {
+		return g, errDamaged
+	}
+	parts := []string{savedcluster.Salt, m.Source}
+	for _, entry := range m.Services {
+		parts, g.Blobs = append(parts, entry.Part), append(g.Blobs, entry.Blobs...)
+	}
+	g.Blobs = slices.Compact(slices.Sorted(slices.Values(g.Blobs)))
+	if savedcluster.CheckBlobs(map[string][]string{name: g.Blobs}) != nil { // a deployer has written them
+		return g, errDamaged
+	}
+	g.Parts, g.Passwords = map[string][]byte{}, map[string][]byte{}
+	for _, id := range parts {
+		g.Parts[id], err = e.require(ctx, keys.Part(name, id))
+		if err != nil {
+			return g, err
+		}
+	}
+	for _, route := range r.Routes {
+		if id := route.Settings().Login.ID; id != "" {
+			g.Passwords[id], err = e.get(ctx, keys.Password(name, id)) // without it the site stays locked
+		}
+		if err != nil {
+			return g, err
+		}
+	}
+	maps.DeleteFunc(g.Passwords, func(_ string, hash []byte) bool { return hash == nil })
+	text, err := e.get(ctx, keys.Terms(name))
+	var terms project.Terms
+	_ = json.Unmarshal(text, &terms) // an earlier release has stored none
+	g.Cause = terms.Causes[r.Number]
+	return g, err
+}
+
+func (e *export) require(ctx context.Context, key string) ([]byte, error) {
+	value, err := e.get(ctx, key)
+	if err == nil && value == nil {
+		return nil, errDamaged
+	}
+	return value, err
+}
+
+// obtain returns the blobs that this replica has, or gets from another.
+func (e *export) obtain(ctx context.Context, group string, digests []string) []string {
+	files := map[string]bool{}
+	for _, digest := range digests {
+		files[e.blobs.File(group, digest)] = true
+	}
+	if e.blobs.Copy(ctx, files) == nil {
+		return digests
+	}
+	e.Gaps = append(e.Gaps, fmt.Sprintf("it lacks an image or files of %s, which no replica that is up has; deploy it again", group))
+	return slices.DeleteFunc(digests, func(digest string) bool {
+		_, err := os.Stat(e.blobs.File(group, digest))
+		return err != nil
+	})
+}

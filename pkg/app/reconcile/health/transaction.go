@@ -1,0 +1,321 @@
+package health
+
+import (
+	"fmt"
+	"net/http"
+	"slices"
+	"strings"
+	"time"
+	"unicode"
+
+	"github.com/moby/moby/api/types/container"
+
+	"github.com/corebox-os/corebox/pkg/app/reconcile/spec"
+	"github.com/corebox-os/corebox/pkg/app/reconcile/state"
+	"github.com/corebox-os/corebox/pkg/model/condition"
+	"github.com/corebox-os/corebox/pkg/model/project"
+)
+
+// This file tells a new version that is slow from one that has failed, during a transaction. Its site is closed meanwhile,
+// so each wait is downtime. See docs/adr/0214-slow-or-failed.md.
+
+const (
+	// crashLoop is how many crashes make a failure, once the service's servers are up.
+	crashLoop = 3
+	// CrashPatience is the least time for those crashes. A server may listen a moment before it takes clients.
+	CrashPatience = 5 * time.Second
+	// errorPatience is how long a site may respond with 500. Other errors, such as 503, say that it is not ready.
+	errorPatience = 30 * time.Second
+)
+
+// A Sample is what an application has done since the previous Sample.
+type Sample struct {
+	At             time.Time
+	state.Activity        // of all its containers that do not keep crashing
+	Output         string // the last lines of its new containers
+	Stamp          string // of its data
+	IsStarting     bool   // some health check has retries left
+}
+
+// Progress turns samples into the time by which a new version has to serve.
+type Progress struct {
+	Timeout time.Duration
+	Began   time.Time
+
+	last     Sample
+	lines    seenLines
+	deadline time.Time
+	busyAt   time.Time
+	workedAt time.Time // of the last sign of work on the data, however weak
+}
+
+// A sign of work gives a new version its timeout anew. The weaker the sign, the earlier it stops counting, as a multiple of the timeout.
+const (
+	spinningFor = 4  // it uses the CPU, as an endless loop does too
+	stirringFor = 12 // it changes its data, says something new, or its health check allows more time
+)
+
+// Deadline is never earlier than it was.
+func (p *Progress) Deadline() time.Time {
+	if first := p.Began.Add(p.Timeout); p.deadline.Before(first) {
+		return first
+	}
+	return p.deadline
+}
+
+// Renew gives the timeout anew, after a step of the upgrade has ended.
+func (p *Progress) Renew(now time.Time) {
+	if next := now.Add(p.Timeout); next.After(p.deadline) {
+		p.deadline = next
+	}
+}
+
+// IsDue reports whether it is time for the next Sample.
+func (p *Progress) IsDue(now time.Time) bool {
+	return now.Sub(p.lastAt()) >= min(5*time.Second, p.Timeout/4)
+}
+
+func (p *Progress) lastAt() time.Time {
+	if p.last.At.IsZero() {
+		return p.Began
+	}
+	return p.last.At
+}
+
+// Note takes the next Sample.
+func (p *Progress) Note(s Sample) {
+	interval := s.At.Sub(p.lastAt())
+	computes, usesDisk := isComputing(s.Activity, interval), isUsingDisk(s.Activity, interval)
+	writes := !p.last.At.IsZero() && s.Stamp != p.last.Stamp
+	says := p.lines.note(s.Output)
+	p.last = s
+	if usesDisk || writes || computes {
+		p.workedAt = s.At
+	}
+
+	var longest time.Duration
+	switch {
+	case usesDisk, writes && computes:
+		longest, p.busyAt = project.LongestTransaction, s.At
+	case writes, says, s.IsStarting:
+		longest = stirringFor * p.Timeout
+	case computes:
+		longest = spinningFor * p.Timeout
+	}
+	next := p.Began.Add(min(s.At.Sub(p.Began)+p.Timeout, longest))
+	if next.After(p.deadline) {
+		p.deadline = next
+	}
+}
+
+// Idle returns the time since the last sign of work on the data.
+func (p *Progress) Idle(now time.Time) time.Duration { return p.idle(now, p.Timeout) }
+
+// idle counts only hard work after some time, because a log file or the statistics of a database never stop changing.
+func (p *Progress) idle(now time.Time, weakSignsFor time.Duration) time.Duration {
+	last := p.workedAt
+	if now.Sub(p.Began) >= weakSignsFor {
+		last = p.busyAt
+	}
+	return min(now.Sub(p.Began), now.Sub(last))
+}
+
+// HasStalledSince reports whether what has started at some time may be waiting for something that has not started.
+func (p *Progress) HasStalledSince(began, now time.Time) bool {
+	return min(now.Sub(began), p.idle(now, p.Timeout/2)) >= min(errorPatience, p.Timeout/2)
+}
+
+// seenLines has the lines of some output, without their digits. A loop that waits for something repeats itself, except for the time.
+type seenLines map[string]bool
+
+// note reports whether some output has a new line.
+func (seen *seenLines) note(output string) (hasNew bool) {
+	if *seen == nil {
+		*seen = seenLines{}
+	}
+	for line := range strings.Lines(output) {
+		words := strings.Join(strings.FieldsFunc(line, unicode.IsDigit), "")
+		hasNew = hasNew || !(*seen)[words]
+		(*seen)[words] = true
+	}
+	return hasNew
+}
+
+// Reprieve changes a status so that its unhealthy containers count as starting, and returns their IDs. A migration may outlast
+// the retries of its own health check, and those of its clients' checks.
+func Reprieve(status state.Status) (ids []string) {
+	for i, c := range status.Containers {
+		if c.Condition != condition.Unhealthy {
+			continue
+		}
+		starting := *c.Health
+		starting.Status = container.Starting
+		c.Health, c.Condition, status.Engine.Containers[i].State.Health = &starting, condition.Starting, &starting
+		ids = append(ids, c.ID)
+	}
+	return ids
+}
+
+// A Lack is why one service does not serve yet.
+type Lack struct {
+	condition.Finding
+	// Status is the response of its site, if that is all which it lacks.
+	Status  project.Status
+	IsVisit bool
+	// IsBroken says that its start has failed, although it may serve.
+	IsBroken bool
+}
+
+// A Verdict decides which lacks are final. It remembers its earlier looks.
+type Verdict struct {
+	Request  spec.Request
+	Progress *Progress
+
+	excuses    map[string]excuse // by service
+	errorSince map[string]time.Time
+}
+
+// An excuse covers the crashes of a service up to some time.
+type excuse struct {
+	at       time.Time
+	restarts int
+}
+
+// Of returns the zero value if nothing lacks, and otherwise the lack that says most.
+func (v *Verdict) Of(status state.Status, lacks []Lack) condition.Finding {
+	if v.excuses == nil {
+		v.excuses = map[string]excuse{}
+	}
+	errorSince := map[string]time.Time{}
+	var causes, effects []condition.Finding
+	for _, l := range lacks {
+		name := l.Want.Service
+		awaitsServer := slices.ContainsFunc(lacks, func(other Lack) bool { return v.mayKeepWaiting(status, other, name) })
+		switch {
+		case l.IsBroken:
+			return l.Finding
+		case restartsOf(status, name) > 0 && !l.IsVisit:
+			causes = slices.Insert(causes, 0, v.ofCrashes(status, l.Finding, awaitsServer))
+		case l.Status == http.StatusInternalServerError && !awaitsServer:
+			since, isKnown := v.errorSince[name]
+			if !isKnown || v.Progress.busyAt.After(since) {
+				since = status.Now
+			}
+			errorSince[name], l.Final = since, status.Now.Sub(since) >= errorPatience
+			effects = append(effects, l.Finding)
+		case l.IsVisit, awaitsServer:
+			effects = append(effects, l.Finding)
+		default:
+			causes = append(causes, l.Finding)
+		}
+	}
+	v.errorSince = errorSince
+	return worst(append(causes, effects...))
+}
+
+// Forgive gives each service another chance, after something has changed that it may have been waiting for.
+func (v *Verdict) Forgive(status state.Status) {
+	v.errorSince = nil
+	for name := range v.excuses {
+		v.excuses[name] = excuse{status.Now, restartsOf(status, name) - 1} // its restarts have become rare by now
+	}
+}
+
+// IsOwnFault reports whether a service has crashed although all that it may need was up. lackedAt says when each service last did not serve.
+func IsOwnFault(r spec.Request, service string, crash state.Crash, lackedAt map[string]time.Time) bool {
+	crashed, _ := r.Find(service)
+	mayHaveWaited := slices.ContainsFunc(r.Services, func(other spec.Service) bool {
+		return other.Name != service && !other.DependsOn(crashed.Name) && crash.Ended.Sub(lackedAt[other.Name]) < CrashPatience
+	})
+	return crash.ExitCode != "" && crash.ExitCode != "0" && !crash.Began.IsZero() && !mayHaveWaited
+}
+
+// HasCrashed reports whether a restart policy has had to start a container of a service.
+func HasCrashed(status state.Status, service string) bool { return restartsOf(status, service) > 0 }
+
+// mayKeepWaiting reports whether a lack is the start of a server that a service may need.
+func (v *Verdict) mayKeepWaiting(status state.Status, l Lack, service string) bool {
+	server, _ := v.Request.Find(l.Want.Service)
+	client, _ := v.Request.Find(service)
+	hasRecovered := restartsOf(status, server.Name) > 0 && l.Kind != condition.Ended // whatever the engine's count makes of it
+	isUnready := !l.IsVisit || l.Status == http.StatusServiceUnavailable && server.Changed
+	isStarting := isUnready && !keepsCrashing(status, server.Name) && (!l.Final || hasRecovered)
+	mayMigrate := server.Changed && status.Now.Sub(v.Progress.workedAt) < errorPatience // the database of both
+	mayBeNeeded := client.DependsOn(server.Name) || (len(server.Data) > 0 || mayMigrate) && !server.DependsOn(client.Name)
+	return server.Name != service && isStarting && mayBeNeeded
+}
+
+func (v *Verdict) ofCrashes(status state.Status, f condition.Finding, awaitsServer bool) condition.Finding {
+	if f.Kind == condition.Ended { // its restart policy has given up
+		return f
+	}
+	name := f.Want.Service
+	restarts := restartsOf(status, name)
+	last, isKnown := v.excuses[name]
+	if !isKnown {
+		last.at = status.Now
+	}
+	if s, _ := v.Request.Find(name); !isKnown && !s.Changed { // its earlier crashes may be months ago
+		last.restarts = restarts
+	}
+	if awaitsServer {
+		last = excuse{status.Now, restarts}
+	}
+	v.excuses[name] = last
+	f.Final = restarts-last.restarts >= crashLoop && status.Now.Sub(last.at) >= CrashPatience && keepsCrashing(status, name)
+	if f.Final {
+		f.Problem, f.Detail, f.IsAwaited = fmt.Sprintf("has crashed %d times", restarts), "", false
+	}
+	return f
+}
+
+// IsInCrashLoop is false again once a container has kept running, as when its database has come up.
+func IsInCrashLoop(c *state.Container, now time.Time) bool {
+	hasKeptRunning := c.Condition.Runs() && now.Sub(c.StartedAt) >= CrashPatience
+	return c.Restarts >= crashLoop && !hasKeptRunning
+}
+
+func keepsCrashing(status state.Status, service string) bool {
+	return slices.ContainsFunc(status.Containers.Of(service), func(c *state.Container) bool { return IsInCrashLoop(c, status.Now) })
+}
+
+// restartsOf counts for a container that has run since before the transaction too, if it lacks something now.
+func restartsOf(status state.Status, service string) (most int) {
+	for _, c := range status.Containers.Of(service) {
+		most = max(most, c.Restarts)
+	}
+	return most
+}
+
+// HasKeptRunning judges a new container of which a port or a health check has shown that it works.
+func HasKeptRunning(c *state.Container, now time.Time) condition.Finding {
+	least := Steady
+	if c.Restarts == 0 {
+		least = Steady / 2
+	}
+	if now.Sub(c.StartedAt).Abs() < least {
+		return condition.Finding{Problem: "has not kept running", IsAwaited: true}
+	}
+	return condition.Finding{}
+}
+
+// IsSaving reports whether a server that was asked to stop has worked in an interval, so that a kill could lose its data.
+func IsSaving(before, now state.Activity, interval time.Duration) bool {
+	return now.Bytes > before.Bytes+1<<20 || now.CPU > before.CPU+interval/10
+}
+
+// WithFirstCrash puts the end of a service's first run before its last output. A migration that has failed halfway often fails
+// for another reason when it is restarted, such as a column that it has added.
+func WithFirstCrash(trial state.Trial, service, last string) string {
+	const shown = 20
+	at := slices.IndexFunc(trial.Crashes, func(c state.Crash) bool { return c.Service == service })
+	if at < 0 {
+		return last
+	}
+	lines := slices.Collect(strings.Lines(trial.Crashes[at].Output))
+	first := strings.Join(lines[max(0, len(lines)-shown):], "")
+	if strings.Contains(last, first) {
+		return last
+	}
+	return "[before its first crash]\n" + strings.TrimSuffix(first, "\n") + "\n[after its last restart, which may only fail for what the first run has left]\n" + last
+}
