@@ -152,7 +152,7 @@ func TestRulesCanFail(t *testing.T) {
 	for dir, imported := range map[string]string{
 		"pkg/base/size": "pkg/kv/server", "pkg/box/engine": "pkg/kv/remote", "pkg/update/gate": "pkg/node/provision", "pkg/tools/sed": "applets/text/sed",
 		"pkg/node/plan": "pkg/cluster/join", "pkg/cluster/discovery": "pkg/app/rollout", "pkg/app/client/apps": "pkg/noded/agent",
-		"pkg/model/nodedconf": "pkg/cluster/service", "pkg/login/sshd": "pkg/boot", "pkg/noded/agent": "pkg/testbed/need",
+		"pkg/node/nodedconf": "pkg/cluster/service", "pkg/login/sshd": "pkg/boot", "pkg/noded/agent": "pkg/testbed/need",
 		"pkg/app/store/records":    "pkg/app/client/catalog",
 		"pkg/app/client/facts":     "pkg/app/replica/autoupdate",
 		"pkg/app/node/follower":    "pkg/app/replica/depot",

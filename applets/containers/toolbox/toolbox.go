@@ -15,7 +15,7 @@ import (
 	"golang.org/x/term"
 
 	"github.com/corebox-os/corebox/pkg/base/cli"
-	"github.com/corebox-os/corebox/pkg/model/toolboxrc"
+	"github.com/corebox-os/corebox/pkg/node/toolboxrc"
 )
 
 // Main runs a command or a shell in the user's container of an image, which persists.

@@ -12,7 +12,7 @@ import (
 
 	"github.com/corebox-os/corebox/pkg/base/atomicfile"
 	"github.com/corebox-os/corebox/pkg/base/cli"
-	"github.com/corebox-os/corebox/pkg/model/authorized"
+	"github.com/corebox-os/corebox/pkg/login/authorized"
 )
 
 // matchLine reports whether a line of known_hosts is for a host, and returns its marker, such as @revoked. See sshd(8).

@@ -12,8 +12,8 @@ import (
 
 	"github.com/corebox-os/corebox/pkg/base/cli"
 	"github.com/corebox-os/corebox/pkg/disk/esp"
-	"github.com/corebox-os/corebox/pkg/model/health"
 	"github.com/corebox-os/corebox/pkg/update/gate"
+	"github.com/corebox-os/corebox/pkg/update/health"
 )
 
 func checkHealth(c *cli.Call, wait time.Duration, format string) error {

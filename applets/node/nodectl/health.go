@@ -15,8 +15,8 @@ import (
 
 	"github.com/corebox-os/corebox/pkg/base/cli"
 	"github.com/corebox-os/corebox/pkg/cluster/local"
-	"github.com/corebox-os/corebox/pkg/model/health"
 	"github.com/corebox-os/corebox/pkg/noded/overview"
+	"github.com/corebox-os/corebox/pkg/update/health"
 )
 
 // A checkResult is one element of `nodectl health -o json`.

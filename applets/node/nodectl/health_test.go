@@ -8,7 +8,7 @@ import (
 	"slices"
 	"testing"
 
-	"github.com/corebox-os/corebox/pkg/model/health"
+	"github.com/corebox-os/corebox/pkg/update/health"
 )
 
 func TestChecksThatNeedRootDoNotPassForOthers(t *testing.T) {

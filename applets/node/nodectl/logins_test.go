@@ -11,7 +11,7 @@ import (
 
 	"github.com/corebox-os/corebox/pkg/app/client/apps"
 	"github.com/corebox-os/corebox/pkg/cluster/registry"
-	"github.com/corebox-os/corebox/pkg/model/sshconfig/revocation"
+	"github.com/corebox-os/corebox/pkg/login/sshconfig/revocation"
 	"github.com/corebox-os/corebox/pkg/node/plan"
 )
 

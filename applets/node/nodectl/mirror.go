@@ -12,8 +12,8 @@ import (
 
 	"github.com/corebox-os/corebox/applets/internal/ctl"
 	"github.com/corebox-os/corebox/pkg/base/cli"
-	"github.com/corebox-os/corebox/pkg/model/health"
 	"github.com/corebox-os/corebox/pkg/node/provision"
+	"github.com/corebox-os/corebox/pkg/update/health"
 )
 
 func (c configVerbs) mirrorCommand() *ucli.Command {

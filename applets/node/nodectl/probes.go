@@ -22,10 +22,10 @@ import (
 	"github.com/corebox-os/corebox/pkg/base/mountinfo"
 	"github.com/corebox-os/corebox/pkg/cluster/local"
 	"github.com/corebox-os/corebox/pkg/login/sshd"
-	"github.com/corebox-os/corebox/pkg/model/health"
 	"github.com/corebox-os/corebox/pkg/node/provision"
 	updater "github.com/corebox-os/corebox/pkg/update/agent"
 	"github.com/corebox-os/corebox/pkg/update/gate"
+	"github.com/corebox-os/corebox/pkg/update/health"
 )
 
 // probes returns the commands of the image's health checks.

@@ -8,7 +8,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/corebox-os/corebox/pkg/model/health"
+	"github.com/corebox-os/corebox/pkg/update/health"
 )
 
 func TestTheImagesChecksStartNoProgram(t *testing.T) {

@@ -7,7 +7,7 @@ import (
 
 	"github.com/docker/compose/v5/pkg/api"
 
-	"github.com/corebox-os/corebox/pkg/model/exposure"
+	"github.com/corebox-os/corebox/pkg/app/exposure"
 	"github.com/corebox-os/corebox/pkg/model/project"
 )
 

@@ -11,7 +11,7 @@ import (
 
 	"github.com/corebox-os/corebox/pkg/app/reconcile/engine"
 	"github.com/corebox-os/corebox/pkg/app/reconcile/state"
-	"github.com/corebox-os/corebox/pkg/model/entrance"
+	"github.com/corebox-os/corebox/pkg/box/entrance"
 	"github.com/corebox-os/corebox/pkg/model/project"
 )
 

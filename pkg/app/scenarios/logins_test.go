@@ -11,7 +11,7 @@ import (
 	"github.com/stretchr/testify/require"
 	"golang.org/x/crypto/ssh"
 
-	"github.com/corebox-os/corebox/pkg/model/sshconfig/revocation"
+	"github.com/corebox-os/corebox/pkg/login/sshconfig/revocation"
 )
 
 func TestRemovedPersonIsNamedAndRevoked(t *testing.T) {

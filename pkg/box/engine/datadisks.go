@@ -7,7 +7,7 @@ import (
 	"github.com/moby/moby/api/types/mount"
 
 	"github.com/corebox-os/corebox/pkg/box/internal/datadisks"
-	"github.com/corebox-os/corebox/pkg/model/rehearsal"
+	"github.com/corebox-os/corebox/pkg/box/rehearsal"
 )
 
 // checkDataDisks must come BEFORE the engine creates a missing source. It leaves out deployed services and their

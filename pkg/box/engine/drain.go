@@ -5,14 +5,14 @@ import (
 	"context"
 	"os"
 
-	"github.com/corebox-os/corebox/pkg/model/noded"
+	"github.com/corebox-os/corebox/pkg/base/drainer"
 )
 
 // DrainByNoded is the Config.Drain of a node. In a cluster, it takes the container's services out
 // of DNS and templates and waits for their clients; elsewhere it returns at once.
 func DrainByNoded(ctx context.Context, container string) error {
 	root := cmp.Or(os.Getenv("COREBOX_ROOT"), "/") // tests run several nodes on one host
-	return noded.Client{Root: root}.Stopping(ctx, container)
+	return drainer.Client{Root: root}.Stopping(ctx, container)
 }
 
 // drain lets a container's clients turn elsewhere, and reports whether it has exited meanwhile.

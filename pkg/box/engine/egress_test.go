@@ -22,11 +22,11 @@ import (
 	"github.com/corebox-os/corebox/pkg/base/netx"
 	"github.com/corebox-os/corebox/pkg/base/ruleset"
 	"github.com/corebox-os/corebox/pkg/base/thread"
+	"github.com/corebox-os/corebox/pkg/box/confine"
 	"github.com/corebox-os/corebox/pkg/box/engine"
 	"github.com/corebox-os/corebox/pkg/model/egress"
 	"github.com/corebox-os/corebox/pkg/model/privateport"
 	"github.com/corebox-os/corebox/pkg/model/project"
-	"github.com/corebox-os/corebox/pkg/model/rehearsal/confine"
 	"github.com/corebox-os/corebox/pkg/testbed/enginetest"
 	"github.com/corebox-os/corebox/pkg/testbed/need"
 )

@@ -12,8 +12,8 @@ import (
 	"github.com/moby/moby/api/types/container"
 	"github.com/moby/sys/capability"
 
+	"github.com/corebox-os/corebox/pkg/box/rehearsal"
 	"github.com/corebox-os/corebox/pkg/box/runtime"
-	"github.com/corebox-os/corebox/pkg/model/rehearsal"
 )
 
 // unified says whether the machine has cgroup v2 alone.

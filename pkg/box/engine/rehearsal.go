@@ -7,9 +7,9 @@ import (
 
 	"github.com/moby/moby/api/types/mount"
 
+	"github.com/corebox-os/corebox/pkg/box/confine"
+	"github.com/corebox-os/corebox/pkg/box/rehearsal"
 	"github.com/corebox-os/corebox/pkg/model/egress"
-	"github.com/corebox-os/corebox/pkg/model/rehearsal"
-	"github.com/corebox-os/corebox/pkg/model/rehearsal/confine"
 )
 
 // This file keeps containers from reaching other hosts, on a node that rehearses a recovery or if their label says so.

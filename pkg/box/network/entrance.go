@@ -9,8 +9,8 @@ import (
 	"sync"
 	"time"
 
-	"github.com/corebox-os/corebox/pkg/model/entrance"
-	"github.com/corebox-os/corebox/pkg/model/rehearsal/confine"
+	"github.com/corebox-os/corebox/pkg/box/confine"
+	"github.com/corebox-os/corebox/pkg/box/entrance"
 )
 
 // entranceInterval is how soon an entrance opens if nobody says that its file has gone, and how soon a failure is repaired.

@@ -10,8 +10,8 @@ import (
 	"github.com/google/nftables/expr"
 	"golang.org/x/sys/unix"
 
+	"github.com/corebox-os/corebox/pkg/box/confine"
 	"github.com/corebox-os/corebox/pkg/box/hostport"
-	"github.com/corebox-os/corebox/pkg/model/rehearsal/confine"
 )
 
 // table is what the engine's rules stand in, one for IPv4 and one for IPv6. Nobody else's

@@ -6,9 +6,9 @@ import (
 	"fmt"
 	"os"
 
+	"github.com/corebox-os/corebox/pkg/box/confine"
 	"github.com/corebox-os/corebox/pkg/model/egress"
 	"github.com/corebox-os/corebox/pkg/model/project"
-	"github.com/corebox-os/corebox/pkg/model/rehearsal/confine"
 )
 
 // A guest is a container in the host's network namespace or in another container's. Only its cgroup tells its packets apart.

@@ -13,8 +13,8 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/corebox-os/corebox/pkg/base/ruleset"
+	"github.com/corebox-os/corebox/pkg/box/confine"
 	"github.com/corebox-os/corebox/pkg/model/egress"
-	"github.com/corebox-os/corebox/pkg/model/rehearsal/confine"
 )
 
 // portsInterval is how soon a confined container reaches a new port of its application on another node.

@@ -12,7 +12,7 @@ import (
 	"github.com/containerd/errdefs"
 	api "github.com/moby/moby/api/types/network"
 
-	"github.com/corebox-os/corebox/pkg/model/rehearsal/confine"
+	"github.com/corebox-os/corebox/pkg/box/confine"
 )
 
 // A member is a container that runs.

@@ -9,7 +9,7 @@ import (
 
 	"github.com/miekg/dns"
 
-	"github.com/corebox-os/corebox/pkg/model/rehearsal"
+	"github.com/corebox-os/corebox/pkg/box/rehearsal"
 )
 
 const lifetime = 600 // seconds, as Docker says; names change only when containers do

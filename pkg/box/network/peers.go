@@ -15,9 +15,9 @@ import (
 	"time"
 
 	"github.com/corebox-os/corebox/pkg/base/atomicfile"
-	"github.com/corebox-os/corebox/pkg/model/entrance"
+	"github.com/corebox-os/corebox/pkg/box/confine"
+	"github.com/corebox-os/corebox/pkg/box/entrance"
 	"github.com/corebox-os/corebox/pkg/model/project"
-	"github.com/corebox-os/corebox/pkg/model/rehearsal/confine"
 )
 
 // This file collects the servers outside an application that its containers connect to. The kernel's lists end with a

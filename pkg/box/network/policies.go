@@ -7,10 +7,10 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/corebox-os/corebox/pkg/box/confine"
 	"github.com/corebox-os/corebox/pkg/model/egress"
 	"github.com/corebox-os/corebox/pkg/model/privateport"
 	"github.com/corebox-os/corebox/pkg/model/project"
-	"github.com/corebox-os/corebox/pkg/model/rehearsal/confine"
 )
 
 // This file decides where containers may connect to. limits.go tells the kernel.

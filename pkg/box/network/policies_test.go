@@ -7,10 +7,10 @@ import (
 	api "github.com/moby/moby/api/types/network"
 	"github.com/stretchr/testify/require"
 
+	"github.com/corebox-os/corebox/pkg/box/confine"
 	"github.com/corebox-os/corebox/pkg/model/egress"
 	"github.com/corebox-os/corebox/pkg/model/privateport"
 	"github.com/corebox-os/corebox/pkg/model/project"
-	"github.com/corebox-os/corebox/pkg/model/rehearsal/confine"
 )
 
 func memberAt(host byte, application, policy string) *member {

@@ -13,7 +13,7 @@ import (
 	"github.com/vishvananda/netlink"
 	"golang.org/x/sys/unix"
 
-	"github.com/corebox-os/corebox/pkg/model/rehearsal/confine"
+	"github.com/corebox-os/corebox/pkg/box/confine"
 )
 
 // Each address of a replica leads to the container that serves. The rules for that are in the

@@ -9,8 +9,8 @@ import (
 	"github.com/vishvananda/netlink"
 	"golang.org/x/sys/unix"
 
-	"github.com/corebox-os/corebox/pkg/model/rehearsal"
-	"github.com/corebox-os/corebox/pkg/model/rehearsal/confine"
+	"github.com/corebox-os/corebox/pkg/box/confine"
+	"github.com/corebox-os/corebox/pkg/box/rehearsal"
 )
 
 // voidBridge has no ports. As a macvlan parent, it stands in for the host's own networks for a confined container,

@@ -11,8 +11,8 @@ import (
 	api "github.com/moby/moby/api/types/network"
 	"github.com/vishvananda/netlink"
 
-	"github.com/corebox-os/corebox/pkg/model/lockout"
-	"github.com/corebox-os/corebox/pkg/model/lockout/survey"
+	"github.com/corebox-os/corebox/pkg/login/lockout"
+	"github.com/corebox-os/corebox/pkg/login/lockout/survey"
 )
 
 // addresses fills in the subnets of a new network: those asked for, or a free one.

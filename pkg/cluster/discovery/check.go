@@ -13,40 +13,40 @@ import (
 	"strings"
 	"sync"
 
+	"github.com/corebox-os/corebox/pkg/base/drainer"
 	"github.com/corebox-os/corebox/pkg/cluster/boxconn"
 	"github.com/corebox-os/corebox/pkg/cluster/discovery/internal/dirwatch"
 	"github.com/corebox-os/corebox/pkg/cluster/discovery/internal/registrar"
 	"github.com/corebox-os/corebox/pkg/cluster/discovery/internal/templater"
-	"github.com/corebox-os/corebox/pkg/model/noded"
-	"github.com/corebox-os/corebox/pkg/model/nodedconf"
 	"github.com/corebox-os/corebox/pkg/model/project"
 	"github.com/corebox-os/corebox/pkg/model/service"
 	"github.com/corebox-os/corebox/pkg/model/settings"
+	"github.com/corebox-os/corebox/pkg/node/nodedconf"
 )
 
 // check says how the services and templates that the node declares NOW are doing. No result is
 // about an earlier version of a file or container.
-func (d *daemon) check(ctx context.Context) []noded.Result {
-	ctx, cancel := context.WithTimeout(ctx, noded.CheckTimeout)
+func (d *daemon) check(ctx context.Context) []drainer.Result {
+	ctx, cancel := context.WithTimeout(ctx, drainer.CheckTimeout)
 	defer cancel()
-	var results []noded.Result
+	var results []drainer.Result
 	connected := d.engine.Reload(ctx)
 	if !connected && exists(d.Root.Path(boxconn.Marker)) {
-		results = append(results, noded.Result{Kind: noded.Invalid, ID: "boxd", Problem: "noded cannot list its containers"})
+		results = append(results, drainer.Result{Kind: drainer.Invalid, ID: "boxd", Problem: "noded cannot list its containers"})
 	}
 	for _, c := range d.engine.List() {
-		results = append(results, noded.Result{Kind: noded.Container, ID: c.Name})
+		results = append(results, drainer.Result{Kind: drainer.Container, ID: c.Name})
 	}
 	results = slices.Concat(results, d.checkServices(ctx), d.checkTemplates(), d.checkSettings(ctx), d.checkLocks(ctx))
 	for _, part := range []string{"files", "containers", "templates", "dns"} {
 		for source, text := range d.board.part(part) {
-			results = append(results, noded.Result{Kind: noded.Invalid, ID: source, Version: text, Problem: text})
+			results = append(results, drainer.Result{Kind: drainer.Invalid, ID: source, Version: text, Problem: text})
 		}
 	}
 	return results
 }
 
-func (d *daemon) checkSettings(ctx context.Context) []noded.Result {
+func (d *daemon) checkSettings(ctx context.Context) []drainer.Result {
 	if d.ApplySettings == nil {
 		return nil
 	}
@@ -54,15 +54,15 @@ func (d *daemon) checkSettings(ctx context.Context) []noded.Result {
 	if err == nil {
 		return nil
 	}
-	return []noded.Result{{Kind: noded.Invalid, ID: nodedconf.File, Version: err.Error(), Problem: err.Error()}}
+	return []drainer.Result{{Kind: drainer.Invalid, ID: nodedconf.File, Version: err.Error(), Problem: err.Error()}}
 }
 
-func (d *daemon) checkServices(ctx context.Context) (results []noded.Result) {
+func (d *daemon) checkServices(ctx context.Context) (results []drainer.Result) {
 	for _, v := range d.registrar.CheckNow(ctx) {
 		labels := d.labelsOf(v.Container.ID)
 		group := labels[project.GroupLabel]
-		results = append(results, noded.Result{
-			Kind: noded.Service, ID: v.ID, Version: fingerprint(fmt.Sprintf("%+v", v.Definition)), Problem: v.Problem,
+		results = append(results, drainer.Result{
+			Kind: drainer.Service, ID: v.ID, Version: fingerprint(fmt.Sprintf("%+v", v.Definition)), Problem: v.Problem,
 			Name: v.Name, Unit: v.Unit, Container: v.Container.ID != "", Process: v.Process.PID != 0, Lock: d.lockOfService(v.Definition),
 			Group: group, Presumed: isPresumed(v, labels), Port: portOf(v.Instance, labels),
 		})
@@ -79,11 +79,11 @@ func isPresumed(v registrar.Verdict, labels map[string]string) bool {
 	return labels[project.GroupLabel] != "" && v.Check.Kind == service.CheckTCP && !isAskedFor
 }
 
-func portOf(i service.Instance, labels map[string]string) noded.Port {
+func portOf(i service.Instance, labels map[string]string) drainer.Port {
 	if labels[project.GroupLabel] == "" || i.Protocol != service.TCP || len(i.Addresses) == 0 {
-		return noded.Port{}
+		return drainer.Port{}
 	}
-	return noded.Port{Service: labels["com.docker.compose.service"], Target: i.Target, Endpoint: i.Endpoint()}
+	return drainer.Port{Service: labels["com.docker.compose.service"], Target: i.Target, Endpoint: i.Endpoint()}
 }
 
 // isUnusedPort reports whether a Compose service publishes a port on which it is not known to listen. During a trial,
@@ -134,14 +134,14 @@ func hasSetting(labels map[string]string, key string) bool {
 	return false
 }
 
-func (d *daemon) checkTemplates() (results []noded.Result) {
+func (d *daemon) checkTemplates() (results []drainer.Result) {
 	for _, f := range dirwatch.Files([]string{d.Root.Path(TemplatesDir)}, settings.MaxSize, ".tmpl") {
 		job, err := d.loadJob(f)
 		if err == nil {
 			job.Secrets.Refresh()
 			err = d.renderings.outcome(f.Path, job)
 		}
-		result := noded.Result{Kind: noded.Template, ID: f.Path, Version: fingerprint(f.Text + "\x00" + job.Text)}
+		result := drainer.Result{Kind: drainer.Template, ID: f.Path, Version: fingerprint(f.Text + "\x00" + job.Text)}
 		if err != nil {
 			result.Problem = err.Error()
 		}

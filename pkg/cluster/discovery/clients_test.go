@@ -10,7 +10,7 @@ import (
 	"github.com/moby/moby/api/types/container"
 	"github.com/stretchr/testify/require"
 
-	"github.com/corebox-os/corebox/pkg/model/noded"
+	"github.com/corebox-os/corebox/pkg/base/drainer"
 	"github.com/corebox-os/corebox/pkg/model/project"
 )
 
@@ -28,13 +28,13 @@ func TestAGroupsServiceIsDrainedOnlyForClients(t *testing.T) {
 	defer func() { require.NoError(t, conn.Close()) }()
 
 	socket := &http.Client{Transport: &http.Transport{DisableKeepAlives: true, DialContext: func(context.Context, string, string) (net.Conn, error) {
-		return net.Dial("unix", n.root.Path(noded.Socket))
+		return net.Dial("unix", n.root.Path(drainer.Socket))
 	}}}
 	waits := map[string]bool{}
 	for _, c := range b.engine.List() {
-		response, err := socket.Post("http://noded"+noded.StoppingPath+"?container="+c.Record().ID, "", nil)
+		response, err := socket.Post("http://noded"+drainer.StoppingPath+"?container="+c.Record().ID, "", nil)
 		require.NoError(t, err)
-		var wait noded.Wait
+		var wait drainer.Wait
 		require.NoError(t, json.NewDecoder(response.Body).Decode(&wait))
 		require.NoError(t, response.Body.Close())
 		waits[c.Record().Name] = wait.Remaining > 0

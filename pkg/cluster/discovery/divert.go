@@ -5,7 +5,7 @@ package discovery
 import (
 	"time"
 
-	"github.com/corebox-os/corebox/pkg/model/noded"
+	"github.com/corebox-os/corebox/pkg/base/drainer"
 	"github.com/corebox-os/corebox/pkg/model/project"
 )
 
@@ -19,11 +19,11 @@ const (
 
 // divert makes the proxies give up their connections to a group's containers. They hold new requests meanwhile, whereas a request
 // on a connection that is reset would fail. The services come back by themselves, so that nothing delays the opening.
-func (d *daemon) divert(group string) noded.Wait {
+func (d *daemon) divert(group string) drainer.Wait {
 	for _, c := range d.engine.List() {
 		if group != "" && c.Labels[project.GroupLabel] == group {
 			d.registrar.Divert(c.ID, proxyDisconnects)
 		}
 	}
-	return noded.Wait{Remaining: proxyNotices}
+	return drainer.Wait{Remaining: proxyNotices}
 }

@@ -8,8 +8,8 @@ import (
 	"github.com/moby/moby/api/types/container"
 	"github.com/stretchr/testify/require"
 
-	"github.com/corebox-os/corebox/pkg/model/entrance"
-	"github.com/corebox-os/corebox/pkg/model/noded"
+	"github.com/corebox-os/corebox/pkg/base/drainer"
+	"github.com/corebox-os/corebox/pkg/box/entrance"
 	"github.com/corebox-os/corebox/pkg/model/project"
 )
 
@@ -28,7 +28,7 @@ func TestDivertedServicesComeBackByThemselves(t *testing.T) {
 	b.create("web", 8001, inGroup("shop", nil))
 	b.create("other", 8002, inGroup("blog", nil))
 	n.awaitServices("other:8002 web:8001")
-	require.NoError(t, noded.Client{Root: string(n.root)}.Divert(t.Context(), "shop"))
+	require.NoError(t, drainer.Client{Root: string(n.root)}.Divert(t.Context(), "shop"))
 	n.awaitServices("other:8002")
 	n.awaitServices("other:8002 web:8001")
 }

@@ -16,12 +16,12 @@ import (
 
 	"github.com/miekg/dns"
 
+	"github.com/corebox-os/corebox/pkg/box/rehearsal"
 	"github.com/corebox-os/corebox/pkg/cluster/discovery/internal/dirwatch"
 	"github.com/corebox-os/corebox/pkg/cluster/discovery/internal/nameserver"
 	"github.com/corebox-os/corebox/pkg/cluster/local"
-	"github.com/corebox-os/corebox/pkg/model/nodedconf"
-	"github.com/corebox-os/corebox/pkg/model/rehearsal"
 	"github.com/corebox-os/corebox/pkg/model/settings"
+	"github.com/corebox-os/corebox/pkg/node/nodedconf"
 	"github.com/corebox-os/corebox/pkg/node/resolv"
 )
 

@@ -14,11 +14,11 @@ import (
 	clientv3 "go.etcd.io/etcd/client/v3"
 
 	"github.com/corebox-os/corebox/pkg/base/clock"
+	"github.com/corebox-os/corebox/pkg/base/drainer"
 	"github.com/corebox-os/corebox/pkg/cluster/discovery/internal/registrar"
 	"github.com/corebox-os/corebox/pkg/cluster/mirror"
 	"github.com/corebox-os/corebox/pkg/cluster/registry"
 	"github.com/corebox-os/corebox/pkg/model/layout"
-	"github.com/corebox-os/corebox/pkg/model/noded"
 	"github.com/corebox-os/corebox/pkg/model/service"
 )
 
@@ -80,12 +80,12 @@ func (d *daemon) setOrder(ordered bool) {
 func (d *daemon) applyHolds() (by []string) {
 	d.drains.mu.Lock()
 	defer d.drains.mu.Unlock()
-	scope := noded.Scope{All: d.drains.ordered}
+	scope := drainer.Scope{All: d.drains.ordered}
 	if d.drains.ordered {
 		by = append(by, registry.ByOperator)
 	}
-	for _, holder := range []noded.Holder{noded.Restart, noded.Rollout, noded.Shutdown, noded.Update} {
-		held, holds := noded.Client{Root: string(d.Root)}.Held(holder)
+	for _, holder := range []drainer.Holder{drainer.Restart, drainer.Rollout, drainer.Shutdown, drainer.Update} {
+		held, holds := drainer.Client{Root: string(d.Root)}.Held(holder)
 		if holds {
 			scope = scope.With(held)
 			by = append(by, string(holder))
@@ -137,7 +137,7 @@ func (d *daemon) reportDrains(ctx context.Context) {
 // container or, for "", of the whole node. It returns how long the clients of the held ones
 // still need.
 func (d *daemon) settle(ctx context.Context, container string) (time.Duration, error) {
-	ctx, cancel := context.WithTimeout(ctx, noded.SettleTimeout)
+	ctx, cancel := context.WithTimeout(ctx, drainer.SettleTimeout)
 	defer cancel()
 	lastSeen := map[string]time.Time{} // by key, for those that an earlier noded has left to expire
 	for {
@@ -159,7 +159,7 @@ func settleError(cause error) error {
 	if cause != nil {
 		return fmt.Errorf("cannot reach a quorum of the store to change this node's services: %w", cause)
 	}
-	return fmt.Errorf("the store has not taken the change of this node's services within %v", noded.SettleTimeout)
+	return fmt.Errorf("the store has not taken the change of this node's services within %v", drainer.SettleTimeout)
 }
 
 func (d *daemon) compareWithStore(ctx context.Context, expected []registrar.Expectation, lastSeen map[string]time.Time) (agrees bool, err error) {
@@ -208,8 +208,8 @@ func (d *daemon) remaining(ctx context.Context, expected []registrar.Expectation
 }
 
 // redundant returns the services of which another node has a healthy instance.
-func (d *daemon) redundant(ctx context.Context) (scope noded.Scope, err error) {
-	ctx, cancel := context.WithTimeout(ctx, noded.SettleTimeout)
+func (d *daemon) redundant(ctx context.Context) (scope drainer.Scope, err error) {
+	ctx, cancel := context.WithTimeout(ctx, drainer.SettleTimeout)
 	defer cancel()
 	scope.Locks = len(d.locks.States()) > 0 // each stays here if it has no standby
 	for _, s := range d.registrar.States() {

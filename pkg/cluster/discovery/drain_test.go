@@ -12,8 +12,8 @@ import (
 	"github.com/stretchr/testify/require"
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 
+	"github.com/corebox-os/corebox/pkg/base/drainer"
 	"github.com/corebox-os/corebox/pkg/cluster/local"
-	"github.com/corebox-os/corebox/pkg/model/noded"
 	"github.com/corebox-os/corebox/pkg/update/gate"
 )
 
@@ -26,7 +26,7 @@ func TestStoppingContainerIsWithdrawnFirst(t *testing.T) {
 	var waited time.Duration
 	b.config.Drain = func(ctx context.Context, id string) error { // the container has had no signal when this returns
 		began := time.Now()
-		err := noded.Client{Root: string(n.root)}.Stopping(ctx, id)
+		err := drainer.Client{Root: string(n.root)}.Stopping(ctx, id)
 		waited = time.Since(began)
 		registered, _ = n.history("")
 		return err
@@ -36,9 +36,9 @@ func TestStoppingContainerIsWithdrawnFirst(t *testing.T) {
 	b.create("web", 8001, nil, "drain="+drain.String())
 	b.create("sole", 8002, nil, "drain=1m")
 	n.awaitServices("sole:8002 web:8001 web:80")
-	results, err := noded.Client{Root: string(n.root)}.Check(t.Context())
+	results, err := drainer.Client{Root: string(n.root)}.Check(t.Context())
 	require.NoError(t, err)
-	if !slices.Contains(results, noded.Result{Kind: noded.Container, ID: "web"}) {
+	if !slices.Contains(results, drainer.Result{Kind: drainer.Container, ID: "web"}) {
 		t.Errorf("a rollout's gate would not know that the container runs: %+v", results)
 	}
 	second := 1
@@ -79,14 +79,14 @@ func TestHealthGateSeesFreshChecks(t *testing.T) {
 func TestHoldOutlastsNodedAndEndsWithoutIt(t *testing.T) {
 	n := newNode(t)
 	n.write(local.StateFile, "{}")
-	daemon := noded.Client{Root: string(n.root)}
+	daemon := drainer.Client{Root: string(n.root)}
 	n.write(ServicesDir+"/db.conf", "PORT=1\nCHECK=none")
 	n.write(ServicesDir+"/web.conf", "PORT=2\nCHECK=none\nDRAIN=0s")
 	n.awaitServices("db:1 web:2")
-	if info, err := os.Stat(n.root.Path(noded.Socket)); err != nil || info.Mode().Perm() != 0o600 {
+	if info, err := os.Stat(n.root.Path(drainer.Socket)); err != nil || info.Mode().Perm() != 0o600 {
 		t.Errorf("others than root can use the socket: %v, %v", info, err)
 	}
-	require.NoError(t, daemon.Drain(t.Context(), noded.Update, noded.Scope{IDs: []string{"web"}}))
+	require.NoError(t, daemon.Drain(t.Context(), drainer.Update, drainer.Scope{IDs: []string{"web"}}))
 	n.stop()
 	n.start()
 	n.write(ServicesDir+"/later.conf", "PORT=3\nCHECK=none")
@@ -94,7 +94,7 @@ func TestHoldOutlastsNodedAndEndsWithoutIt(t *testing.T) {
 	n.awaitServices("db:1 later:3")
 
 	n.stop()
-	require.NoError(t, daemon.Undrain(t.Context(), noded.Update))
+	require.NoError(t, daemon.Undrain(t.Context(), drainer.Update))
 	n.start()
 	n.awaitServices("db:1 later:3 web:2")
 }
@@ -111,7 +111,7 @@ func TestOutputOfChecksKeepsSecrets(t *testing.T) {
 	if status := n.status(); strings.Contains(status, "hunter") {
 		t.Errorf("the status has the secret: %s", status)
 	}
-	results, err := noded.Client{Root: string(n.root)}.Check(t.Context())
+	results, err := drainer.Client{Root: string(n.root)}.Check(t.Context())
 	require.NoError(t, err)
 	if len(results) != 2 || results[0].Problem != "exit status 1" || strings.Contains(results[1].Problem, "hunter") {
 		t.Errorf("a gate gets %+v", results)
@@ -128,9 +128,9 @@ func TestWaitBeginsWhenTheStoreTakesTheWithdrawal(t *testing.T) {
 		_, err := pb.NewMaintenanceClient(n.store.ActiveConnection()).Alarm(t.Context(), &pb.AlarmRequest{Action: action, MemberID: 1, Alarm: pb.AlarmType_CORRUPT})
 		require.NoError(t, err)
 	}
-	daemon, web := noded.Client{Root: string(n.root)}, noded.Scope{IDs: []string{"web"}}
+	daemon, web := drainer.Client{Root: string(n.root)}, drainer.Scope{IDs: []string{"web"}}
 	alarm(pb.AlarmRequest_ACTIVATE)
-	if err := daemon.Drain(t.Context(), noded.Rollout, web); err == nil {
+	if err := daemon.Drain(t.Context(), drainer.Rollout, web); err == nil {
 		t.Fatal("the drain succeeded although the service is still in the store")
 	}
 	n.await("cannot register services", n.report("registration"))
@@ -145,7 +145,7 @@ func TestWaitBeginsWhenTheStoreTakesTheWithdrawal(t *testing.T) {
 		}
 		return keys
 	})
-	require.NoError(t, daemon.Drain(t.Context(), noded.Rollout, web))
+	require.NoError(t, daemon.Drain(t.Context(), drainer.Rollout, web))
 	if waited := time.Since(listed); waited < drain {
 		t.Errorf("the drain ended %v after the service was last listed", waited)
 	}

@@ -12,12 +12,12 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/corebox-os/corebox/pkg/base/drainer"
+	"github.com/corebox-os/corebox/pkg/box/rehearsal"
 	"github.com/corebox-os/corebox/pkg/cluster/discovery/internal/dirwatch"
 	"github.com/corebox-os/corebox/pkg/cluster/discovery/internal/fence"
 	"github.com/corebox-os/corebox/pkg/cluster/discovery/internal/standby"
 	"github.com/corebox-os/corebox/pkg/model/lockfile"
-	"github.com/corebox-os/corebox/pkg/model/noded"
-	"github.com/corebox-os/corebox/pkg/model/rehearsal"
 	"github.com/corebox-os/corebox/pkg/model/service"
 	"github.com/corebox-os/corebox/pkg/model/settings"
 )
@@ -110,9 +110,9 @@ func (d *daemon) lockOfService(definition service.Definition) string {
 	return ""
 }
 
-func (d *daemon) checkLocks(ctx context.Context) (results []noded.Result) {
+func (d *daemon) checkLocks(ctx context.Context) (results []drainer.Result) {
 	for _, s := range d.locks.CheckNow(ctx) {
-		result := noded.Result{Kind: noded.Lock, ID: "lock " + s.Lock.Name, Version: fingerprint(fmt.Sprint(s.Lock)), Unit: s.Lock.Units[0], Standby: !s.Holds}
+		result := drainer.Result{Kind: drainer.Lock, ID: "lock " + s.Lock.Name, Version: fingerprint(fmt.Sprint(s.Lock)), Unit: s.Lock.Units[0], Standby: !s.Holds}
 		if rest, isCompose := strings.CutPrefix(result.Unit, "compose-"); isCompose {
 			result.Group, _, _ = strings.Cut(rest, ".")
 		}
@@ -130,7 +130,7 @@ func (d *daemon) handingOver() bool {
 }
 
 // drainOfLocks takes what the holds cover. The caller has the mutex of d.drains.
-func (d *daemon) drainOfLocks(held noded.Scope) standby.Drain {
+func (d *daemon) drainOfLocks(held drainer.Scope) standby.Drain {
 	switch {
 	case d.drains.ordered, held.Locks:
 		return standby.Drained

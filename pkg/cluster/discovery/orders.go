@@ -10,10 +10,10 @@ import (
 	clientv3 "go.etcd.io/etcd/client/v3"
 
 	"github.com/corebox-os/corebox/pkg/base/clock"
+	"github.com/corebox-os/corebox/pkg/base/drainer"
 	"github.com/corebox-os/corebox/pkg/cluster/local"
 	"github.com/corebox-os/corebox/pkg/cluster/registry"
 	"github.com/corebox-os/corebox/pkg/model/layout"
-	"github.com/corebox-os/corebox/pkg/model/noded"
 	"github.com/corebox-os/corebox/pkg/model/service"
 )
 
@@ -97,14 +97,14 @@ func DrainForShutdown(ctx context.Context, root local.Root) error {
 	case "running", "degraded", "maintenance":
 		return nil
 	}
-	return noded.Client{Root: string(root)}.DrainRedundant(ctx, noded.Shutdown)
+	return drainer.Client{Root: string(root)}.DrainRedundant(ctx, drainer.Shutdown)
 }
 
 // EndLocalDrains ends the drains of an update and of a shutdown on this node, for when the program
 // that began them does not.
 func EndLocalDrains(ctx context.Context, root local.Root) error {
-	for _, holder := range []noded.Holder{noded.Update, noded.Shutdown} {
-		if err := (noded.Client{Root: string(root)}).Undrain(ctx, holder); err != nil {
+	for _, holder := range []drainer.Holder{drainer.Update, drainer.Shutdown} {
+		if err := (drainer.Client{Root: string(root)}).Undrain(ctx, holder); err != nil {
 			return needRoot(err)
 		}
 	}

@@ -8,8 +8,8 @@ import (
 
 	"github.com/corebox-os/corebox/pkg/cluster/discovery/internal/dirwatch"
 	"github.com/corebox-os/corebox/pkg/cluster/discovery/internal/templater"
-	"github.com/corebox-os/corebox/pkg/model/nodedconf"
-	"github.com/corebox-os/corebox/pkg/model/render"
+	"github.com/corebox-os/corebox/pkg/node/nodedconf"
+	"github.com/corebox-os/corebox/pkg/node/nodedconf/render"
 )
 
 // LintTemplateFile is nodedconf.LintTemplate for a file. Render reports one that cannot be read.

@@ -13,8 +13,8 @@ import (
 
 	"github.com/corebox-os/corebox/pkg/cluster/discovery/internal/zone"
 	"github.com/corebox-os/corebox/pkg/cluster/local"
-	"github.com/corebox-os/corebox/pkg/model/nodedconf"
 	"github.com/corebox-os/corebox/pkg/model/service"
+	"github.com/corebox-os/corebox/pkg/node/nodedconf"
 )
 
 // The files of service discovery on a node.

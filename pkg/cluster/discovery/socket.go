@@ -14,7 +14,7 @@ import (
 	"time"
 
 	"github.com/corebox-os/corebox/pkg/base/clock"
-	"github.com/corebox-os/corebox/pkg/model/noded"
+	"github.com/corebox-os/corebox/pkg/base/drainer"
 )
 
 // serveSocket serves package noded's clients, and listens again after a failure.
@@ -22,7 +22,7 @@ func (d *daemon) serveSocket(ctx context.Context) {
 	const topic = "local socket"
 	defer d.Report(topic, nil)
 	for ctx.Err() == nil {
-		listener, err := listenAsRoot(d.Root.Path(noded.Socket))
+		listener, err := listenAsRoot(d.Root.Path(drainer.Socket))
 		d.Report(topic, err)
 		if err == nil {
 			d.serveRequests(ctx, listener)
@@ -50,33 +50,33 @@ func listenAsRoot(path string) (net.Listener, error) {
 // serveRequests returns AFTER the last handler has, because a check may declare services.
 func (d *daemon) serveRequests(ctx context.Context, listener net.Listener) {
 	routes := http.NewServeMux()
-	routes.HandleFunc("POST "+noded.CheckPath, func(w http.ResponseWriter, r *http.Request) {
+	routes.HandleFunc("POST "+drainer.CheckPath, func(w http.ResponseWriter, r *http.Request) {
 		d.scanFiles(ctx)
 		respond(w, d.check(r.Context()), nil)
 	})
-	routes.HandleFunc("POST "+noded.DataPath, func(w http.ResponseWriter, r *http.Request) {
-		ctx, cancel := context.WithTimeout(r.Context(), noded.SettleTimeout)
+	routes.HandleFunc("POST "+drainer.DataPath, func(w http.ResponseWriter, r *http.Request) {
+		ctx, cancel := context.WithTimeout(r.Context(), drainer.SettleTimeout)
 		defer cancel()
 		has, err := d.HasData(ctx, d.Store, r.FormValue("group"), r.FormValue("service"), d.Node)
 		respond(w, has, err)
 	})
-	routes.HandleFunc("POST "+noded.BelongsPath, func(w http.ResponseWriter, r *http.Request) {
-		ctx, cancel := context.WithTimeout(r.Context(), noded.SettleTimeout)
+	routes.HandleFunc("POST "+drainer.BelongsPath, func(w http.ResponseWriter, r *http.Request) {
+		ctx, cancel := context.WithTimeout(r.Context(), drainer.SettleTimeout)
 		defer cancel()
 		belongs, err := d.Belongs(ctx, d.Store, r.FormValue("group"), r.FormValue("service"), d.Node)
 		respond(w, belongs, err)
 	})
-	routes.HandleFunc("POST "+noded.RedundantPath, func(w http.ResponseWriter, r *http.Request) {
+	routes.HandleFunc("POST "+drainer.RedundantPath, func(w http.ResponseWriter, r *http.Request) {
 		scope, err := d.redundant(r.Context())
 		respond(w, scope, err)
 	})
-	routes.HandleFunc("POST "+noded.SettlePath, func(w http.ResponseWriter, r *http.Request) {
+	routes.HandleFunc("POST "+drainer.SettlePath, func(w http.ResponseWriter, r *http.Request) {
 		d.applyHolds()
 		d.drains.touch()
 		remaining, err := d.settle(r.Context(), "")
-		respond(w, noded.Wait{Remaining: remaining, HandingOver: d.handingOver()}, err)
+		respond(w, drainer.Wait{Remaining: remaining, HandingOver: d.handingOver()}, err)
 	})
-	routes.HandleFunc("POST "+noded.StoppingPath, func(w http.ResponseWriter, r *http.Request) {
+	routes.HandleFunc("POST "+drainer.StoppingPath, func(w http.ResponseWriter, r *http.Request) {
 		container := r.FormValue("container")
 		if container == "" {
 			http.Error(w, "the parameter container is missing", http.StatusBadRequest)
@@ -85,9 +85,9 @@ func (d *daemon) serveRequests(ctx context.Context, listener net.Listener) {
 		d.registerSuccessors(r.Context(), container)
 		d.registrar.Stopping(container)
 		remaining, err := d.settle(r.Context(), container)
-		respond(w, noded.Wait{Remaining: remaining}, err)
+		respond(w, drainer.Wait{Remaining: remaining}, err)
 	})
-	routes.HandleFunc("POST "+noded.DivertPath, func(w http.ResponseWriter, r *http.Request) {
+	routes.HandleFunc("POST "+drainer.DivertPath, func(w http.ResponseWriter, r *http.Request) {
 		respond(w, d.divert(r.FormValue("group")), nil)
 	})
 	var handlers sync.RWMutex
@@ -110,7 +110,7 @@ func (d *daemon) serveRequests(ctx context.Context, listener net.Listener) {
 	defer handlers.Unlock()
 }
 
-func respond[T []noded.Result | noded.Scope | noded.Wait | bool](w http.ResponseWriter, reply T, err error) {
+func respond[T []drainer.Result | drainer.Scope | drainer.Wait | bool](w http.ResponseWriter, reply T, err error) {
 	if err != nil {
 		http.Error(w, err.Error(), http.StatusServiceUnavailable)
 		return

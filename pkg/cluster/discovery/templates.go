@@ -14,9 +14,9 @@ import (
 	"github.com/corebox-os/corebox/pkg/cluster/discovery/internal/dirwatch"
 	"github.com/corebox-os/corebox/pkg/cluster/discovery/internal/templater"
 	"github.com/corebox-os/corebox/pkg/cluster/local"
-	"github.com/corebox-os/corebox/pkg/model/nodedconf"
-	"github.com/corebox-os/corebox/pkg/model/render"
 	"github.com/corebox-os/corebox/pkg/model/settings"
+	"github.com/corebox-os/corebox/pkg/node/nodedconf"
+	"github.com/corebox-os/corebox/pkg/node/nodedconf/render"
 )
 
 const maxTemplates = 64

@@ -4,8 +4,8 @@ import (
 	"net/netip"
 
 	"github.com/corebox-os/corebox/pkg/cluster/registry"
-	"github.com/corebox-os/corebox/pkg/model/nodedconf"
 	"github.com/corebox-os/corebox/pkg/model/token"
+	"github.com/corebox-os/corebox/pkg/node/nodedconf"
 )
 
 // Options are what a node chooses when it enters a cluster.

@@ -4,7 +4,7 @@ import (
 	"net/netip"
 	"time"
 
-	"github.com/corebox-os/corebox/pkg/model/tunnel"
+	"github.com/corebox-os/corebox/pkg/node/tunnel"
 )
 
 // Observations are the parts of a Status that a node of 0.2.0 does not report.

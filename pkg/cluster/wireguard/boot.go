@@ -7,7 +7,7 @@ import (
 	"slices"
 
 	"github.com/corebox-os/corebox/pkg/model/privateport"
-	"github.com/corebox-os/corebox/pkg/model/tunnel"
+	"github.com/corebox-os/corebox/pkg/node/tunnel"
 )
 
 // CloseSealed drops the traffic for the closed peers of the node's file. A boot calls it before the network starts.

@@ -10,7 +10,7 @@ import (
 	"github.com/corebox-os/corebox/pkg/cluster/local"
 	"github.com/corebox-os/corebox/pkg/cluster/registry"
 	"github.com/corebox-os/corebox/pkg/model/privateport"
-	"github.com/corebox-os/corebox/pkg/model/tunnel"
+	"github.com/corebox-os/corebox/pkg/node/tunnel"
 )
 
 const dropUDP = `nft 'table inet hoster { chain out { type filter hook forward priority 0; udp dport 2384 counter drop; }; }'`

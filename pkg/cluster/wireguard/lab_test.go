@@ -19,7 +19,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/corebox-os/corebox/pkg/cluster/local"
-	"github.com/corebox-os/corebox/pkg/model/tunnel"
+	"github.com/corebox-os/corebox/pkg/node/tunnel"
 	"github.com/corebox-os/corebox/pkg/testbed"
 	"github.com/corebox-os/corebox/pkg/testbed/need"
 )

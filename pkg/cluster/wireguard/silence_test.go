@@ -16,7 +16,7 @@ import (
 	"golang.org/x/crypto/chacha20poly1305"
 	"golang.zx2c4.com/wireguard/wgctrl/wgtypes"
 
-	"github.com/corebox-os/corebox/pkg/model/tunnel"
+	"github.com/corebox-os/corebox/pkg/node/tunnel"
 )
 
 func TestOnlyASilentPeerIsOverdue(t *testing.T) {

@@ -23,8 +23,8 @@ import (
 	"github.com/corebox-os/corebox/pkg/cluster/local"
 	"github.com/corebox-os/corebox/pkg/model/firewall/rules"
 	"github.com/corebox-os/corebox/pkg/model/layout"
-	"github.com/corebox-os/corebox/pkg/model/tunnel"
 	"github.com/corebox-os/corebox/pkg/node/firewall"
+	"github.com/corebox-os/corebox/pkg/node/tunnel"
 )
 
 // outsideMark in the lowest byte of a packet's mark keeps the packet out of the tunnel. Kubernetes and its add-ons use higher bits.

@@ -10,8 +10,8 @@ import (
 
 	"golang.org/x/crypto/ssh"
 
-	"github.com/corebox-os/corebox/pkg/model/authorized"
-	"github.com/corebox-os/corebox/pkg/model/sshconfig"
+	"github.com/corebox-os/corebox/pkg/login/authorized"
+	"github.com/corebox-os/corebox/pkg/login/sshconfig"
 )
 
 // checkCertificate lets in whom a CA has signed for: one of a cert-authority line, or of TrustedUserCAKeys.

@@ -12,7 +12,7 @@ import (
 
 	"github.com/corebox-os/corebox/pkg/base/account"
 	"github.com/corebox-os/corebox/pkg/login/internal/standby"
-	"github.com/corebox-os/corebox/pkg/model/sshconfig"
+	"github.com/corebox-os/corebox/pkg/login/sshconfig"
 )
 
 // Check is Configure for `sshd -t`. It also fails for what OpenSSH refuses, and if nobody could

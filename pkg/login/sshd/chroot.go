@@ -8,8 +8,8 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/corebox-os/corebox/pkg/login/internal/sftpserver"
-	"github.com/corebox-os/corebox/pkg/model/sshconfig"
-	"github.com/corebox-os/corebox/pkg/model/sshconfig/sftpoptions"
+	"github.com/corebox-os/corebox/pkg/login/sshconfig"
+	"github.com/corebox-os/corebox/pkg/login/sshconfig/sftpoptions"
 )
 
 // checkChroot says why the ChrootDirectory of a login cannot be used.

@@ -15,10 +15,10 @@ import (
 	"golang.org/x/crypto/ssh"
 	"golang.org/x/sys/unix"
 
+	"github.com/corebox-os/corebox/pkg/login/authorized"
 	"github.com/corebox-os/corebox/pkg/login/session"
 	"github.com/corebox-os/corebox/pkg/login/session/scope"
-	"github.com/corebox-os/corebox/pkg/model/authorized"
-	"github.com/corebox-os/corebox/pkg/model/sshconfig"
+	"github.com/corebox-os/corebox/pkg/login/sshconfig"
 )
 
 // A connection is the state of the one that this process serves.

@@ -10,7 +10,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"github.com/corebox-os/corebox/pkg/model/sshconfig"
+	"github.com/corebox-os/corebox/pkg/login/sshconfig"
 )
 
 // The daemon gives the process of each connection a handover as this file, and says so in the

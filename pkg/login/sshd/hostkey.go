@@ -19,7 +19,7 @@ import (
 
 	"github.com/corebox-os/corebox/pkg/base/atomicfile"
 	"github.com/corebox-os/corebox/pkg/login/internal/standby"
-	"github.com/corebox-os/corebox/pkg/model/sshconfig"
+	"github.com/corebox-os/corebox/pkg/login/sshconfig"
 )
 
 // hostKeyFiles are the names that OpenSSH has for them, so that keys can be brought along.

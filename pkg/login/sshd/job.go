@@ -21,7 +21,7 @@ import (
 	"github.com/corebox-os/corebox/pkg/base/bulk"
 	"github.com/corebox-os/corebox/pkg/base/tty"
 	"github.com/corebox-os/corebox/pkg/login/session"
-	"github.com/corebox-os/corebox/pkg/model/sshconfig"
+	"github.com/corebox-os/corebox/pkg/login/sshconfig"
 )
 
 // A job is one program that the client runs: a session channel of RFC 4254, section 6.

@@ -17,7 +17,7 @@ import (
 	"golang.org/x/crypto/ssh"
 
 	"github.com/corebox-os/corebox/pkg/login/session"
-	"github.com/corebox-os/corebox/pkg/model/sshconfig"
+	"github.com/corebox-os/corebox/pkg/login/sshconfig"
 )
 
 const keyCommandTimeout = 20 * time.Second

@@ -10,8 +10,8 @@ import (
 	"golang.org/x/crypto/ssh"
 
 	"github.com/corebox-os/corebox/pkg/base/account"
-	"github.com/corebox-os/corebox/pkg/model/authorized"
-	"github.com/corebox-os/corebox/pkg/model/sshconfig"
+	"github.com/corebox-os/corebox/pkg/login/authorized"
+	"github.com/corebox-os/corebox/pkg/login/sshconfig"
 )
 
 // maxKeyFile is the most that a file with a user's keys may have.

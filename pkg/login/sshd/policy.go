@@ -14,9 +14,9 @@ import (
 	"golang.org/x/crypto/ssh"
 
 	"github.com/corebox-os/corebox/pkg/base/account"
+	"github.com/corebox-os/corebox/pkg/login/authorized"
 	"github.com/corebox-os/corebox/pkg/login/session"
-	"github.com/corebox-os/corebox/pkg/model/authorized"
-	"github.com/corebox-os/corebox/pkg/model/sshconfig"
+	"github.com/corebox-os/corebox/pkg/login/sshconfig"
 )
 
 // login describes a user of this connection to sshd_config.

@@ -11,7 +11,7 @@ import (
 
 	"golang.org/x/crypto/ssh"
 
-	"github.com/corebox-os/corebox/pkg/model/sshconfig"
+	"github.com/corebox-os/corebox/pkg/login/sshconfig"
 )
 
 // A daemon is a Server with its listeners, which a reload replaces.

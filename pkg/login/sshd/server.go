@@ -34,7 +34,7 @@ import (
 	"github.com/sirupsen/logrus"
 
 	"github.com/corebox-os/corebox/pkg/login/internal/door"
-	"github.com/corebox-os/corebox/pkg/model/sshconfig"
+	"github.com/corebox-os/corebox/pkg/login/sshconfig"
 )
 
 // A Server holds what the daemon and the processes of its connections have in common.

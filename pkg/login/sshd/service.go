@@ -15,9 +15,9 @@ import (
 	"time"
 
 	"github.com/corebox-os/corebox/pkg/login/internal/standby"
-	"github.com/corebox-os/corebox/pkg/model/lockout"
-	"github.com/corebox-os/corebox/pkg/model/lockout/survey"
-	"github.com/corebox-os/corebox/pkg/model/sshconfig"
+	"github.com/corebox-os/corebox/pkg/login/lockout"
+	"github.com/corebox-os/corebox/pkg/login/lockout/survey"
+	"github.com/corebox-os/corebox/pkg/login/sshconfig"
 )
 
 // This file has what only a node's sshd.service does. A restart or a boot cannot be refused, so with

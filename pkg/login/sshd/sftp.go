@@ -8,7 +8,7 @@ import (
 
 	"github.com/corebox-os/corebox/pkg/base/bulk"
 	"github.com/corebox-os/corebox/pkg/login/internal/sftpserver"
-	"github.com/corebox-os/corebox/pkg/model/sshconfig/sftpoptions"
+	"github.com/corebox-os/corebox/pkg/login/sshconfig/sftpoptions"
 )
 
 // ServeSFTP serves one client on standard input and output. arguments are those that may follow

@@ -8,9 +8,9 @@ import (
 
 	"github.com/corebox-os/corebox/pkg/base/account"
 	"github.com/corebox-os/corebox/pkg/login/internal/standby"
+	"github.com/corebox-os/corebox/pkg/login/sshconfig"
+	"github.com/corebox-os/corebox/pkg/login/sshconfig/revocation"
 	"github.com/corebox-os/corebox/pkg/login/sudopolicy"
-	"github.com/corebox-os/corebox/pkg/model/sshconfig"
-	"github.com/corebox-os/corebox/pkg/model/sshconfig/revocation"
 )
 
 // standbyInterval is how long a changed file may be without a copy. Should STATE fail in that

@@ -6,8 +6,8 @@ import (
 
 	"github.com/coreos/ignition/v2/config/v3_5/types"
 
+	"github.com/corebox-os/corebox/pkg/login/authorized"
 	"github.com/corebox-os/corebox/pkg/login/become/sudoers"
-	"github.com/corebox-os/corebox/pkg/model/authorized"
 )
 
 // A Login is an account with the valid SSH keys that a config gives it.

@@ -17,9 +17,9 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/corebox-os/corebox/pkg/base/atomicfile"
+	"github.com/corebox-os/corebox/pkg/login/lockout/survey"
 	"github.com/corebox-os/corebox/pkg/model/firewall/rules"
 	"github.com/corebox-os/corebox/pkg/model/labels"
-	"github.com/corebox-os/corebox/pkg/model/lockout/survey"
 )
 
 const (

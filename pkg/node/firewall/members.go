@@ -13,7 +13,7 @@ import (
 	"github.com/corebox-os/corebox/pkg/model/firewall/rules"
 	"github.com/corebox-os/corebox/pkg/model/labels"
 	"github.com/corebox-os/corebox/pkg/model/layout"
-	"github.com/corebox-os/corebox/pkg/model/tunnel"
+	"github.com/corebox-os/corebox/pkg/node/tunnel"
 )
 
 // membersFile has the nodes that noded saw last, for a boot at which the cluster is away.

@@ -9,9 +9,9 @@ import (
 	"slices"
 
 	"github.com/corebox-os/corebox/pkg/base/atomicfile"
+	"github.com/corebox-os/corebox/pkg/login/lockout"
+	"github.com/corebox-os/corebox/pkg/login/lockout/survey"
 	"github.com/corebox-os/corebox/pkg/model/firewall/rules"
-	"github.com/corebox-os/corebox/pkg/model/lockout"
-	"github.com/corebox-os/corebox/pkg/model/lockout/survey"
 )
 
 // This file keeps the owner's way in. The decisions are those of package lockout.

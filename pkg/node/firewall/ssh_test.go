@@ -7,9 +7,9 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/corebox-os/corebox/pkg/login/lockout/survey"
+	"github.com/corebox-os/corebox/pkg/login/sshconfig"
 	"github.com/corebox-os/corebox/pkg/model/firewall/rules"
-	"github.com/corebox-os/corebox/pkg/model/lockout/survey"
-	"github.com/corebox-os/corebox/pkg/model/sshconfig"
 )
 
 const sshdConfig = "/etc/ssh/sshd_config"

@@ -8,8 +8,8 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/corebox-os/corebox/pkg/cluster/local"
-	"github.com/corebox-os/corebox/pkg/model/tunnel"
 	"github.com/corebox-os/corebox/pkg/node/firewall"
+	"github.com/corebox-os/corebox/pkg/node/tunnel"
 )
 
 // TestTheTunnelsPeers gives the server's only interface the tunnel's name, so that all arrives as if through the tunnel.

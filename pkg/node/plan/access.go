@@ -8,9 +8,9 @@ import (
 	"time"
 
 	"github.com/corebox-os/corebox/pkg/base/account"
+	"github.com/corebox-os/corebox/pkg/login/lockout"
+	"github.com/corebox-os/corebox/pkg/login/sshconfig"
 	"github.com/corebox-os/corebox/pkg/login/sudopolicy"
-	"github.com/corebox-os/corebox/pkg/model/lockout"
-	"github.com/corebox-os/corebox/pkg/model/sshconfig"
 )
 
 // Access says how an administrator can log in: root, or a user with a shell whom sudo lets do everything.

@@ -5,8 +5,8 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/corebox-os/corebox/pkg/login/lockout"
 	"github.com/corebox-os/corebox/pkg/model/firewall/rules"
-	"github.com/corebox-os/corebox/pkg/model/lockout"
 	"github.com/corebox-os/corebox/pkg/node/change"
 )
 

@@ -5,7 +5,7 @@ import (
 	"strings"
 
 	kvconfig "github.com/corebox-os/corebox/pkg/kv/config"
-	"github.com/corebox-os/corebox/pkg/model/nodedconf"
+	"github.com/corebox-os/corebox/pkg/node/nodedconf"
 )
 
 const kvdEnvFile = "/etc/corebox/kvd.env"

@@ -7,10 +7,10 @@ import (
 	"strings"
 
 	"github.com/corebox-os/corebox/pkg/box/daemonconfig"
-	"github.com/corebox-os/corebox/pkg/model/nodedconf"
-	"github.com/corebox-os/corebox/pkg/model/toolboxrc"
 	"github.com/corebox-os/corebox/pkg/node/change"
 	"github.com/corebox-os/corebox/pkg/node/hostname"
+	"github.com/corebox-os/corebox/pkg/node/nodedconf"
+	"github.com/corebox-os/corebox/pkg/node/toolboxrc"
 	updateconfig "github.com/corebox-os/corebox/pkg/update/config"
 )
 

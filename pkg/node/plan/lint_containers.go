@@ -8,9 +8,9 @@ import (
 
 	"github.com/corebox-os/corebox/pkg/box/commandline"
 	"github.com/corebox-os/corebox/pkg/box/quadlet"
-	"github.com/corebox-os/corebox/pkg/model/toolboxrc"
 	"github.com/corebox-os/corebox/pkg/node/change"
 	"github.com/corebox-os/corebox/pkg/node/internal/systemdconf"
+	"github.com/corebox-os/corebox/pkg/node/toolboxrc"
 )
 
 // lintArguments checks a command of one of the image's programs that differ from their namesakes.

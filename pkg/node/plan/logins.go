@@ -9,8 +9,8 @@ import (
 	"golang.org/x/crypto/ssh"
 
 	"github.com/corebox-os/corebox/pkg/base/account"
+	"github.com/corebox-os/corebox/pkg/login/sshconfig"
 	"github.com/corebox-os/corebox/pkg/login/sudopolicy"
-	"github.com/corebox-os/corebox/pkg/model/sshconfig"
 )
 
 // A Login is one way to log in to a node as a user.

@@ -5,9 +5,9 @@ import (
 	"path"
 	"slices"
 
-	"github.com/corebox-os/corebox/pkg/model/nodedconf"
 	"github.com/corebox-os/corebox/pkg/node/change"
 	"github.com/corebox-os/corebox/pkg/node/config/document"
+	"github.com/corebox-os/corebox/pkg/node/nodedconf"
 )
 
 // lintTemplates checks that each of noded's templates has a source, and that nothing else

@@ -7,7 +7,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/corebox-os/corebox/pkg/model/noded"
+	"github.com/corebox-os/corebox/pkg/base/drainer"
 	"github.com/corebox-os/corebox/pkg/model/project"
 )
 
@@ -55,17 +55,17 @@ func TestAProjectWaitsForTheTrialOfAConfig(t *testing.T) {
 }
 
 func TestAPublishedPortNeedsAListenerOnlyIfItHadOne(t *testing.T) {
-	open := noded.Result{Kind: noded.Service, ID: "shop-web-1:80", Name: "shop-web", Version: "1", Container: true, Presumed: true}
+	open := drainer.Result{Kind: drainer.Service, ID: "shop-web-1:80", Name: "shop-web", Version: "1", Container: true, Presumed: true}
 	closed := open
 	closed.Problem = "refused"
-	now := []noded.Result{closed}
+	now := []drainer.Result{closed}
 	now[0].Version = "2"
 	require.Error(t, serviceGate{awaitsListeners: true}.judge(now))
-	other := noded.Result{Kind: noded.Service, ID: "shop-web-1:81", Presumed: true, Port: noded.Port{Service: "web", Target: 81}}
+	other := drainer.Result{Kind: drainer.Service, ID: "shop-web-1:81", Presumed: true, Port: drainer.Port{Service: "web", Target: 81}}
 	require.NoError(t, serviceGate{awaitsListeners: true}.judge(append(now, other)), "its program has started")
 	require.NoError(t, serviceGate{}.judge(now))
-	require.NoError(t, serviceGate{Before: []noded.Result{closed}, awaitsListeners: true}.judge(now))
-	require.Error(t, serviceGate{Before: []noded.Result{open}}.judge(now))
+	require.NoError(t, serviceGate{Before: []drainer.Result{closed}, awaitsListeners: true}.judge(now))
+	require.Error(t, serviceGate{Before: []drainer.Result{open}}.judge(now))
 }
 
 func TestAProjectIsNotJudgedByAnother(t *testing.T) {
@@ -80,10 +80,10 @@ func TestAProjectIsNotJudgedByAnother(t *testing.T) {
 		{"blog", "", true},
 		{"", "shop", true},
 	} {
-		web := noded.Result{Kind: noded.Service, ID: "web:80", Version: "1", Group: c.broken}
-		gate := serviceGate{Before: []noded.Result{web}}
+		web := drainer.Result{Kind: drainer.Service, ID: "web:80", Version: "1", Group: c.broken}
+		gate := serviceGate{Before: []drainer.Result{web}}
 		web.Problem = "refused"
-		now := n.Project(c.onTrial).withoutOtherProjects(gate, []noded.Result{web})
+		now := n.Project(c.onTrial).withoutOtherProjects(gate, []drainer.Result{web})
 		require.Equal(t, c.counts, gate.judge(now) != nil, c)
 		require.Equal(t, c.counts, gate.regression(now) != nil, c)
 	}

@@ -19,7 +19,7 @@ import (
 	"github.com/corebox-os/corebox/pkg/base/atomicfile"
 	"github.com/corebox-os/corebox/pkg/boot/etc"
 	"github.com/corebox-os/corebox/pkg/disk/sealed/handover"
-	"github.com/corebox-os/corebox/pkg/model/authorized"
+	"github.com/corebox-os/corebox/pkg/login/authorized"
 	"github.com/corebox-os/corebox/pkg/node/config"
 	"github.com/corebox-os/corebox/pkg/node/config/document"
 	"github.com/corebox-os/corebox/pkg/node/encryption"

@@ -10,8 +10,8 @@ import (
 	"strings"
 
 	"github.com/corebox-os/corebox/pkg/base/atomicfile"
+	"github.com/corebox-os/corebox/pkg/login/lockout/survey"
 	"github.com/corebox-os/corebox/pkg/model/firewall/rules"
-	"github.com/corebox-os/corebox/pkg/model/lockout/survey"
 	"github.com/corebox-os/corebox/pkg/node/change"
 	"github.com/corebox-os/corebox/pkg/node/firewall"
 )

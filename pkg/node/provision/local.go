@@ -20,7 +20,7 @@ import (
 	"github.com/vishvananda/netlink"
 
 	"github.com/corebox-os/corebox/pkg/disk/live"
-	"github.com/corebox-os/corebox/pkg/model/lockout/survey"
+	"github.com/corebox-os/corebox/pkg/login/lockout/survey"
 	"github.com/corebox-os/corebox/pkg/node/encryption"
 	"github.com/corebox-os/corebox/pkg/node/internal/fetch"
 	"github.com/corebox-os/corebox/pkg/node/resolv"

@@ -12,9 +12,9 @@ import (
 	"strings"
 	"time"
 
+	"github.com/corebox-os/corebox/pkg/login/lockout"
+	"github.com/corebox-os/corebox/pkg/login/lockout/survey"
 	"github.com/corebox-os/corebox/pkg/login/session"
-	"github.com/corebox-os/corebox/pkg/model/lockout"
-	"github.com/corebox-os/corebox/pkg/model/lockout/survey"
 	"github.com/corebox-os/corebox/pkg/node/change"
 	"github.com/corebox-os/corebox/pkg/node/plan"
 )

@@ -9,7 +9,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/corebox-os/corebox/pkg/model/lockout"
+	"github.com/corebox-os/corebox/pkg/login/lockout"
 	"github.com/corebox-os/corebox/pkg/node/config"
 )
 

@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"github.com/corebox-os/corebox/pkg/base/atomicfile"
-	"github.com/corebox-os/corebox/pkg/model/sshconfig/revocation"
+	"github.com/corebox-os/corebox/pkg/login/sshconfig/revocation"
 	"github.com/corebox-os/corebox/pkg/node/change"
 	"github.com/corebox-os/corebox/pkg/node/plan"
 )

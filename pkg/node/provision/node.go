@@ -16,7 +16,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/corebox-os/corebox/pkg/base/atomicfile"
-	"github.com/corebox-os/corebox/pkg/model/lockout"
+	"github.com/corebox-os/corebox/pkg/login/lockout"
 	"github.com/corebox-os/corebox/pkg/node/change"
 	"github.com/corebox-os/corebox/pkg/node/config"
 	"github.com/corebox-os/corebox/pkg/node/config/document"

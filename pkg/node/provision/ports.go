@@ -9,7 +9,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/corebox-os/corebox/pkg/model/noded"
+	"github.com/corebox-os/corebox/pkg/base/drainer"
 	"github.com/corebox-os/corebox/pkg/model/project"
 )
 
@@ -17,7 +17,7 @@ import (
 
 // closedPorts returns the IDs of the groups' TCP ports that accept no connection although their checks may pass.
 // A container's own health check, for one, passes for all its ports alike.
-func closedPorts(ctx context.Context, groups []string, results []noded.Result) (ids []string) {
+func closedPorts(ctx context.Context, groups []string, results []drainer.Result) (ids []string) {
 	dialer := net.Dialer{Timeout: time.Second}
 	for _, r := range results {
 		isUntried := r.Port.Endpoint.IsValid() && !r.Presumed
@@ -35,7 +35,7 @@ func closedPorts(ctx context.Context, groups []string, results []noded.Result) (
 }
 
 // workedPorts returns serviceGate.worked for the node that has this root directory.
-func workedPorts(root string, results []noded.Result) (ids []string) {
+func workedPorts(root string, results []drainer.Result) (ids []string) {
 	for _, r := range results {
 		if r.Presumed && (project.Local{Root: root, Group: r.Group}).HasWorked(r.Port.Service, r.Port.Target) {
 			ids = append(ids, r.ID)
@@ -46,30 +46,30 @@ func workedPorts(root string, results []noded.Result) (ids []string) {
 
 // isSamePort reports whether two results are about one TCP port of a Compose service, on the node or in its containers.
 // The name does not tell: a UDP port shares it, and it passes to any lower port that is added.
-func isSamePort(a, b noded.Result) bool {
+func isSamePort(a, b drainer.Result) bool {
 	if a.ID == b.ID {
 		return true
 	}
 	return isSameService(a, b) && (a.Port.Target == b.Port.Target || a.Port.Endpoint.Port() == b.Port.Endpoint.Port())
 }
 
-func isSameService(a, b noded.Result) bool {
+func isSameService(a, b drainer.Result) bool {
 	return a.Port.Service != "" && a.Port.Service == b.Port.Service && a.Group == b.Group
 }
 
 // predecessors returns what a port was before the trial, for each container of its service.
-func (g serviceGate) predecessors(r noded.Result) []noded.Result {
-	return slices.DeleteFunc(slices.Clone(g.Before), func(old noded.Result) bool { return !isSamePort(old, r) })
+func (g serviceGate) predecessors(r drainer.Result) []drainer.Result {
+	return slices.DeleteFunc(slices.Clone(g.Before), func(old drainer.Result) bool { return !isSamePort(old, r) })
 }
 
 // wasOpen takes one of Before.
-func (g serviceGate) wasOpen(old noded.Result) bool {
+func (g serviceGate) wasOpen(old drainer.Result) bool {
 	return old.Problem == "" && !slices.Contains(g.Closed, old.ID)
 }
 
 // isUnused reports whether a Compose service's port has never been seen to accept a connection. Many files publish
 // ports for features that are off.
-func (g serviceGate) isUnused(r noded.Result, now []noded.Result) bool {
+func (g serviceGate) isUnused(r drainer.Result, now []drainer.Result) bool {
 	if !r.Presumed || slices.Contains(g.worked, r.ID) {
 		return false
 	}
@@ -77,7 +77,7 @@ func (g serviceGate) isUnused(r noded.Result, now []noded.Result) bool {
 		return !slices.ContainsFunc(before, g.wasOpen)
 	}
 	container, _, _ := strings.Cut(r.ID, ":")
-	hasStarted := slices.ContainsFunc(now, func(other noded.Result) bool {
+	hasStarted := slices.ContainsFunc(now, func(other drainer.Result) bool {
 		return other.Problem == "" && other.Port.Service != "" && strings.HasPrefix(other.ID, container+":")
 	})
 	return hasStarted || !g.awaitsListeners && !g.replacesOpenPort(r, now)
@@ -85,17 +85,17 @@ func (g serviceGate) isUnused(r noded.Result, now []noded.Result) bool {
 
 // replacesOpenPort reports whether a new port has taken the name of an open one that its service no longer publishes.
 // The service has then moved to other numbers, and its clients need it there.
-func (g serviceGate) replacesOpenPort(r noded.Result, now []noded.Result) bool {
-	return slices.ContainsFunc(g.Before, func(old noded.Result) bool {
-		isStillPublished := slices.ContainsFunc(now, func(other noded.Result) bool { return isSamePort(old, other) })
+func (g serviceGate) replacesOpenPort(r drainer.Result, now []drainer.Result) bool {
+	return slices.ContainsFunc(g.Before, func(old drainer.Result) bool {
+		isStillPublished := slices.ContainsFunc(now, func(other drainer.Result) bool { return isSamePort(old, other) })
 		return isSameService(old, r) && old.Name == r.Name && g.wasOpen(old) && !isStillPublished
 	})
 }
 
 // unusedPorts returns the names of a group's ports that have had no listener since they were deployed, after a trial has
 // accepted them. It takes the names from before. A port that has lost its listener is not among them.
-func (g serviceGate) unusedPorts(group string, before []string, now []noded.Result) []string {
-	hasLostListener := func(old noded.Result) bool { return old.Presumed && !slices.Contains(before, old.Name) }
+func (g serviceGate) unusedPorts(group string, before []string, now []drainer.Result) []string {
+	hasLostListener := func(old drainer.Result) bool { return old.Presumed && !slices.Contains(before, old.Name) }
 	unused := slices.Clone(before)
 	for _, r := range now {
 		switch {

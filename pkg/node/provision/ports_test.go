@@ -9,28 +9,28 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/corebox-os/corebox/pkg/model/noded"
+	"github.com/corebox-os/corebox/pkg/base/drainer"
 	"github.com/corebox-os/corebox/pkg/model/project"
 )
 
 // openPort is a TCP port of the service web, as noded reports it.
-func openPort(name string, host, target uint16) noded.Result {
-	return noded.Result{
-		Kind: noded.Service, ID: fmt.Sprint("shop-web-1:", host), Name: name, Group: "shop", Container: true, Presumed: true,
-		Port: noded.Port{Service: "web", Target: target, Endpoint: netip.AddrPortFrom(netip.MustParseAddr("127.0.0.1"), host)},
+func openPort(name string, host, target uint16) drainer.Result {
+	return drainer.Result{
+		Kind: drainer.Service, ID: fmt.Sprint("shop-web-1:", host), Name: name, Group: "shop", Container: true, Presumed: true,
+		Port: drainer.Port{Service: "web", Target: target, Endpoint: netip.AddrPortFrom(netip.MustParseAddr("127.0.0.1"), host)},
 	}
 }
 
-func closedPort(name string, host, target uint16) noded.Result {
+func closedPort(name string, host, target uint16) drainer.Result {
 	r := openPort(name, host, target)
 	r.Problem = "refused"
 	return r
 }
 
 func TestOnlyAPortThatWasOpenRevertsATrial(t *testing.T) {
-	type results = []noded.Result
+	type results = []drainer.Result
 	web, unused := openPort("web", 8080, 80), closedPort("web-8443", 8443, 8443)
-	udp := noded.Result{Kind: noded.Service, ID: "shop-web-1:8443:udp", Name: "web-8443", Group: "shop", Container: true}
+	udp := drainer.Result{Kind: drainer.Service, ID: "shop-web-1:8443:udp", Name: "web-8443", Group: "shop", Container: true}
 	healthy := openPort("web-8443", 8443, 8443)
 	healthy.Presumed = false
 	for name, c := range map[string]struct {
@@ -78,17 +78,17 @@ func TestAPortBehindAHealthCheckIsTried(t *testing.T) {
 	require.NoError(t, err)
 	r := openPort("web", netip.MustParseAddrPort(listener.Addr().String()).Port(), 80)
 	r.Presumed = false
-	require.Empty(t, closedPorts(t.Context(), []string{"shop"}, []noded.Result{r}))
+	require.Empty(t, closedPorts(t.Context(), []string{"shop"}, []drainer.Result{r}))
 	require.NoError(t, listener.Close())
-	require.Equal(t, []string{r.ID}, closedPorts(t.Context(), []string{"shop"}, []noded.Result{r}))
-	require.Empty(t, closedPorts(t.Context(), []string{"blog"}, []noded.Result{r}), "its project does not change")
+	require.Equal(t, []string{r.ID}, closedPorts(t.Context(), []string{"shop"}, []drainer.Result{r}))
+	require.Empty(t, closedPorts(t.Context(), []string{"blog"}, []drainer.Result{r}), "its project does not change")
 }
 
 func TestAPortThatHasEverWorkedStillCounts(t *testing.T) {
 	n := &Node{Root: t.TempDir()}
 	l := project.Local{Root: n.Root, Group: "shop"}
 	require.NoError(t, os.MkdirAll(l.Path(), 0o700))
-	trial := func(before []noded.Result, now ...noded.Result) error {
+	trial := func(before []drainer.Result, now ...drainer.Result) error {
 		return n.judgeServices(trialState{Projects: []string{"shop"}, Services: serviceGate{Before: before, Projects: true}}, now)
 	}
 	closed, off := closedPort("web", 8080, 80), closedPort("web-8443", 8443, 8443)
@@ -97,8 +97,8 @@ func TestAPortThatHasEverWorkedStillCounts(t *testing.T) {
 	require.ErrorContains(t, trial(nil, closed, off), "service web fails", "it was stopped")
 	replaced := closed
 	replaced.Version = "2"
-	require.ErrorContains(t, trial([]noded.Result{closed, off}, replaced, off), "service web fails", "it was broken")
+	require.ErrorContains(t, trial([]drainer.Result{closed, off}, replaced, off), "service web fails", "it was broken")
 
-	require.NoError(t, trial([]noded.Result{closed, off}, closed, off), "a broken service that stays blocks no other")
+	require.NoError(t, trial([]drainer.Result{closed, off}, closed, off), "a broken service that stays blocks no other")
 	require.Equal(t, []string{"web-8443"}, l.UnusedPorts(), "and remains a problem")
 }

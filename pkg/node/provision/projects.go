@@ -9,7 +9,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/corebox-os/corebox/pkg/model/noded"
+	"github.com/corebox-os/corebox/pkg/base/drainer"
 	"github.com/corebox-os/corebox/pkg/model/project"
 	"github.com/corebox-os/corebox/pkg/node/change"
 )
@@ -116,7 +116,7 @@ func (n *Node) withLeft(failure error, id string) error {
 }
 
 // judgeServices returns the first reason not to keep the trial's config, among the registered services and the templates.
-func (n *Node) judgeServices(state trialState, now []noded.Result) error {
+func (n *Node) judgeServices(state trialState, now []drainer.Result) error {
 	state.Services.worked = workedPorts(n.Root, now)
 	if err := state.Services.judge(n.withoutOtherProjects(state.Services, now)); err != nil {
 		return err
@@ -126,7 +126,7 @@ func (n *Node) judgeServices(state trialState, now []noded.Result) error {
 
 // noteUnusedPorts keeps the new ports that a trial accepts without a listener from being problems of the node. A port
 // that has lost its listener stays one.
-func (n *Node) noteUnusedPorts(state trialState, now []noded.Result) error {
+func (n *Node) noteUnusedPorts(state trialState, now []drainer.Result) error {
 	for _, group := range state.Projects {
 		l := project.Local{Root: n.Root, Group: group}
 		unused := state.Services.unusedPorts(group, l.UnusedPorts(), now)

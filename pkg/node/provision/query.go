@@ -11,7 +11,7 @@ import (
 	"os"
 	"os/exec"
 
-	"github.com/corebox-os/corebox/pkg/model/sshconfig/revocation"
+	"github.com/corebox-os/corebox/pkg/login/sshconfig/revocation"
 	"github.com/corebox-os/corebox/pkg/node/change"
 	"github.com/corebox-os/corebox/pkg/node/plan"
 )

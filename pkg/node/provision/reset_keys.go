@@ -17,7 +17,7 @@ import (
 	"github.com/corebox-os/corebox/pkg/base/account"
 	"github.com/corebox-os/corebox/pkg/base/atomicfile"
 	"github.com/corebox-os/corebox/pkg/boot/firstboot"
-	"github.com/corebox-os/corebox/pkg/model/sshconfig/revocation"
+	"github.com/corebox-os/corebox/pkg/login/sshconfig/revocation"
 	"github.com/corebox-os/corebox/pkg/node/change"
 	"github.com/corebox-os/corebox/pkg/node/plan"
 	"github.com/corebox-os/corebox/pkg/node/source"

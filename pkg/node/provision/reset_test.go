@@ -12,7 +12,7 @@ import (
 	"golang.org/x/crypto/ssh"
 
 	"github.com/corebox-os/corebox/pkg/disk/sealed/handover"
-	"github.com/corebox-os/corebox/pkg/model/sshconfig/revocation"
+	"github.com/corebox-os/corebox/pkg/login/sshconfig/revocation"
 	"github.com/corebox-os/corebox/pkg/node/source"
 )
 

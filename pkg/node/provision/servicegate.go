@@ -8,16 +8,16 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/corebox-os/corebox/pkg/model/noded"
-	"github.com/corebox-os/corebox/pkg/model/nodedconf"
+	"github.com/corebox-os/corebox/pkg/base/drainer"
 	"github.com/corebox-os/corebox/pkg/node/change"
 	"github.com/corebox-os/corebox/pkg/node/internal/unitset"
+	"github.com/corebox-os/corebox/pkg/node/nodedconf"
 )
 
 // A serviceGate decides what a trial means for the node's registered services and templates.
 // It does no I/O.
 type serviceGate struct {
-	Before []noded.Result `json:"before,omitempty"`
+	Before []drainer.Result `json:"before,omitempty"`
 	// Closed are the IDs of those in Before that accepted no connection, whatever their checks said.
 	Closed []string `json:"closed,omitempty"`
 	// Units are started, restarted or stopped by the trial, by name or by a pattern.
@@ -70,9 +70,9 @@ func (g serviceGate) concerns(unit string) bool {
 
 // interrupted returns the IDs of the services that the trial may stop. A container's are left
 // out: boxd drains them if it is told to stop that container.
-func (g serviceGate) interrupted(results []noded.Result) (ids []string) {
+func (g serviceGate) interrupted(results []drainer.Result) (ids []string) {
 	for _, r := range results {
-		if r.Kind != noded.Service || r.Container {
+		if r.Kind != drainer.Service || r.Container {
 			continue
 		}
 		ownerUnknown := r.Unit == "" && g.Interrupts
@@ -84,7 +84,7 @@ func (g serviceGate) interrupted(results []noded.Result) (ids []string) {
 }
 
 // judge returns the first reason not to keep the trial's config.
-func (g serviceGate) judge(now []noded.Result) error {
+func (g serviceGate) judge(now []drainer.Result) error {
 	for _, r := range now {
 		old, existed := find(g.Before, r)
 		// Otherwise one broken service would block every revision, also those of other groups.
@@ -97,7 +97,7 @@ func (g serviceGate) judge(now []noded.Result) error {
 	}
 	for _, old := range g.Before {
 		_, exists := find(now, old)
-		worked := old.Kind == noded.Service && old.Problem == ""
+		worked := old.Kind == drainer.Service && old.Problem == ""
 		if worked && !exists && !g.mayRemove(old, now) {
 			return fmt.Errorf("service %s is no longer registered", old.Name)
 		}
@@ -107,7 +107,7 @@ func (g serviceGate) judge(now []noded.Result) error {
 
 // mayRemove reports whether the trial can have taken a service away on purpose. If a unit has
 // failed instead, the check of the units says so.
-func (g serviceGate) mayRemove(service noded.Result, now []noded.Result) bool {
+func (g serviceGate) mayRemove(service drainer.Result, now []drainer.Result) bool {
 	switch {
 	case slices.Contains(g.Files, service.ID), g.becameStandby(now), g.Projects && service.Container:
 		return true
@@ -120,8 +120,8 @@ func (g serviceGate) mayRemove(service noded.Result, now []noded.Result) bool {
 }
 
 // becameStandby reports whether the units of a lock have left the node during the trial, with their services.
-func (g serviceGate) becameStandby(now []noded.Result) bool {
-	return slices.ContainsFunc(now, func(r noded.Result) bool {
+func (g serviceGate) becameStandby(now []drainer.Result) bool {
+	return slices.ContainsFunc(now, func(r drainer.Result) bool {
 		old, _ := find(g.Before, r)
 		return r.Standby && !old.Standby
 	})
@@ -129,14 +129,14 @@ func (g serviceGate) becameStandby(now []noded.Result) bool {
 
 // hasSuccessor reports whether something has taken the place of a container's service. Until
 // then a unit with `docker run` is active, but may still be pulling its image.
-func (g serviceGate) hasSuccessor(service noded.Result, now []noded.Result) bool {
+func (g serviceGate) hasSuccessor(service drainer.Result, now []drainer.Result) bool {
 	container, _, _ := strings.Cut(service.ID, ":")
-	return slices.ContainsFunc(now, func(r noded.Result) bool {
+	return slices.ContainsFunc(now, func(r drainer.Result) bool {
 		_, existed := find(g.Before, r)
 		switch r.Kind {
-		case noded.Container:
+		case drainer.Container:
 			return r.ID == container || !existed
-		case noded.Service:
+		case drainer.Service:
 			return r.Name == service.Name && !existed
 		}
 		return false
@@ -144,7 +144,7 @@ func (g serviceGate) hasSuccessor(service noded.Result, now []noded.Result) bool
 }
 
 // regression returns the first service or template that worked before the trial, and fails now.
-func (g serviceGate) regression(now []noded.Result) error {
+func (g serviceGate) regression(now []drainer.Result) error {
 	for _, r := range now {
 		old, existed := find(g.Before, r)
 		if existed && old.Problem == "" && r.Problem != "" {
@@ -154,22 +154,22 @@ func (g serviceGate) regression(now []noded.Result) error {
 	return nil
 }
 
-func find(results []noded.Result, like noded.Result) (noded.Result, bool) {
-	i := slices.IndexFunc(results, func(r noded.Result) bool { return r.Kind == like.Kind && r.ID == like.ID })
+func find(results []drainer.Result, like drainer.Result) (drainer.Result, bool) {
+	i := slices.IndexFunc(results, func(r drainer.Result) bool { return r.Kind == like.Kind && r.ID == like.ID })
 	if i < 0 {
-		return noded.Result{}, false
+		return drainer.Result{}, false
 	}
 	return results[i], true
 }
 
-func describe(r noded.Result) error {
+func describe(r drainer.Result) error {
 	switch r.Kind {
-	case noded.Service:
+	case drainer.Service:
 		if r.Presumed || r.Container && r.Group == "" {
 			return fmt.Errorf("service %s fails its check: %s; look for the cause in its log; only if nothing should listen on that port, the label io.corebox.service.PORT.ignore=true exempts it", r.Name, r.Problem)
 		}
 		return fmt.Errorf("service %s fails its check: %s", r.Name, r.Problem)
-	case noded.Template:
+	case drainer.Template:
 		return fmt.Errorf("template %s: %s", strings.TrimSuffix(path.Base(r.ID), ".conf"), r.Problem)
 	}
 	return fmt.Errorf("%s: %s", r.ID, r.Problem)

@@ -6,20 +6,20 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/corebox-os/corebox/pkg/model/noded"
+	"github.com/corebox-os/corebox/pkg/base/drainer"
 	"github.com/corebox-os/corebox/pkg/node/internal/unitset"
 )
 
 func TestServiceGateJudges(t *testing.T) {
-	web := noded.Result{Kind: noded.Service, ID: "web", Name: "web", Version: "1", Unit: "web.service"}
-	app := noded.Result{Kind: noded.Service, ID: "app:80", Name: "app", Version: "1", Container: true}
-	proxy := noded.Result{Kind: noded.Template, ID: "/t/proxy.conf", Version: "1"}
-	invalid := noded.Result{Kind: noded.Invalid, ID: "container app", Version: "label", Problem: "label"}
-	failing := func(r noded.Result) noded.Result { r.Problem = "refused"; return r }
-	changed := func(r noded.Result) noded.Result { r.Version = "2"; return r }
-	running := func(name string) noded.Result { return noded.Result{Kind: noded.Container, ID: name} }
-	native := noded.Result{Kind: noded.Service, ID: "app", Name: "app"}
-	type results = []noded.Result
+	web := drainer.Result{Kind: drainer.Service, ID: "web", Name: "web", Version: "1", Unit: "web.service"}
+	app := drainer.Result{Kind: drainer.Service, ID: "app:80", Name: "app", Version: "1", Container: true}
+	proxy := drainer.Result{Kind: drainer.Template, ID: "/t/proxy.conf", Version: "1"}
+	invalid := drainer.Result{Kind: drainer.Invalid, ID: "container app", Version: "label", Problem: "label"}
+	failing := func(r drainer.Result) drainer.Result { r.Problem = "refused"; return r }
+	changed := func(r drainer.Result) drainer.Result { r.Version = "2"; return r }
+	running := func(name string) drainer.Result { return drainer.Result{Kind: drainer.Container, ID: name} }
+	native := drainer.Result{Kind: drainer.Service, ID: "app", Name: "app"}
+	type results = []drainer.Result
 	removesWeb := newServiceGate(nil, unitset.Steps{Gone: []string{"web.service"}}, nil)
 	restartsWeb := serviceGate{Units: []string{"web.service"}, Interrupts: true}
 	for name, test := range map[string]struct {
@@ -59,10 +59,10 @@ func TestServiceGateJudges(t *testing.T) {
 }
 
 func TestServiceGateDrains(t *testing.T) {
-	services := []noded.Result{
-		{Kind: noded.Service, ID: "web", Unit: "web.service"}, {Kind: noded.Service, ID: "short", Unit: "web"},
-		{Kind: noded.Service, ID: "front", Unit: "front.service"}, {Kind: noded.Service, ID: "worker", Unit: "worker@1.service"},
-		{Kind: noded.Service, ID: "unowned"}, {Kind: noded.Service, ID: "app:80", Container: true}, {Kind: noded.Template, ID: "proxy"},
+	services := []drainer.Result{
+		{Kind: drainer.Service, ID: "web", Unit: "web.service"}, {Kind: drainer.Service, ID: "short", Unit: "web"},
+		{Kind: drainer.Service, ID: "front", Unit: "front.service"}, {Kind: drainer.Service, ID: "worker", Unit: "worker@1.service"},
+		{Kind: drainer.Service, ID: "unowned"}, {Kind: drainer.Service, ID: "app:80", Container: true}, {Kind: drainer.Template, ID: "proxy"},
 	}
 	for name, test := range map[string]struct {
 		changed string

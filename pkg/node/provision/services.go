@@ -8,7 +8,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/corebox-os/corebox/pkg/model/noded"
+	"github.com/corebox-os/corebox/pkg/base/drainer"
 	"github.com/corebox-os/corebox/pkg/node/change"
 	"github.com/corebox-os/corebox/pkg/node/internal/unitset"
 )
@@ -18,10 +18,10 @@ import (
 // lastDrainTimeout bounds the drain before a revert, which the longest DRAIN fits into.
 const lastDrainTimeout = 90 * time.Second
 
-func (n *Node) noded() noded.Client { return noded.Client{Root: n.Root} }
+func (n *Node) noded() drainer.Client { return drainer.Client{Root: n.Root} }
 
 // checkServices returns nothing on a node that is in no cluster.
-func (n *Node) checkServices(ctx context.Context) ([]noded.Result, error) {
+func (n *Node) checkServices(ctx context.Context) ([]drainer.Result, error) {
 	if !n.noded().InCluster() {
 		return nil, nil
 	}
@@ -34,7 +34,7 @@ func (n *Node) checkServices(ctx context.Context) ([]noded.Result, error) {
 
 // checkServicesInFull may outlast ctx's deadline by a few seconds. On a slow node the change can
 // use up the timeout, and the verdict must still be about the services, not about noded.
-func (n *Node) checkServicesInFull(ctx context.Context) ([]noded.Result, error) {
+func (n *Node) checkServicesInFull(ctx context.Context) ([]drainer.Result, error) {
 	const leastTime = 10 * time.Second // a turn's deadline has 15 s to spare
 	deadline, limited := ctx.Deadline()
 	if !limited || time.Until(deadline) >= leastTime {
@@ -109,7 +109,7 @@ func (n *Node) withDependents(units []unit) ([]unit, error) {
 	return units, nil
 }
 
-func (n *Node) drainServices(ctx context.Context, g serviceGate, results []noded.Result) error {
+func (n *Node) drainServices(ctx context.Context, g serviceGate, results []drainer.Result) error {
 	ids := g.interrupted(results)
 	if len(ids) == 0 {
 		return nil
@@ -122,7 +122,7 @@ func (n *Node) drainServices(ctx context.Context, g serviceGate, results []noded
 	if len(ids) == 0 {
 		return nil
 	}
-	if err := n.noded().Drain(ctx, noded.Rollout, noded.Scope{IDs: ids}); err != nil {
+	if err := n.noded().Drain(ctx, drainer.Rollout, drainer.Scope{IDs: ids}); err != nil {
 		return fmt.Errorf("cannot drain the node's services: %w", err)
 	}
 	return nil
@@ -158,7 +158,7 @@ func (n *Node) ResumeServices(ctx context.Context, trialID string, patience time
 			n.logf("warning: after the revert: %v", err)
 		}
 	}
-	if err := n.noded().Undrain(ctx, noded.Rollout); err != nil {
+	if err := n.noded().Undrain(ctx, drainer.Rollout); err != nil {
 		n.logf("warning: %v", err)
 	}
 }

@@ -8,7 +8,7 @@ import (
 	"sync"
 
 	"github.com/corebox-os/corebox/pkg/base/clock"
-	"github.com/corebox-os/corebox/pkg/model/entrance"
+	"github.com/corebox-os/corebox/pkg/box/entrance"
 	"github.com/corebox-os/corebox/pkg/model/project"
 )
 

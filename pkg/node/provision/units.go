@@ -12,9 +12,9 @@ import (
 	"strings"
 	"time"
 
-	"github.com/corebox-os/corebox/pkg/model/health"
 	"github.com/corebox-os/corebox/pkg/model/lockfile"
 	"github.com/corebox-os/corebox/pkg/model/project"
+	"github.com/corebox-os/corebox/pkg/update/health"
 )
 
 // A unit is what systemd says about one.

@@ -7,7 +7,7 @@ import (
 	"strings"
 
 	"github.com/corebox-os/corebox/pkg/disk/fat"
-	"github.com/corebox-os/corebox/pkg/model/authorized"
+	"github.com/corebox-os/corebox/pkg/login/authorized"
 	"github.com/corebox-os/corebox/pkg/node/config/document"
 	"github.com/corebox-os/corebox/pkg/node/internal/network"
 )

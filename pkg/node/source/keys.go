@@ -6,7 +6,7 @@ import (
 	"context"
 	"slices"
 
-	"github.com/corebox-os/corebox/pkg/model/authorized"
+	"github.com/corebox-os/corebox/pkg/login/authorized"
 	"github.com/corebox-os/corebox/pkg/node/config"
 	"github.com/corebox-os/corebox/pkg/node/config/document"
 )

@@ -23,7 +23,7 @@ import (
 	"github.com/corebox-os/corebox/pkg/cluster/registry"
 	"github.com/corebox-os/corebox/pkg/cluster/wireguard"
 	"github.com/corebox-os/corebox/pkg/model/finding"
-	"github.com/corebox-os/corebox/pkg/model/nodedconf"
+	"github.com/corebox-os/corebox/pkg/node/nodedconf"
 )
 
 type agent struct {

@@ -9,9 +9,9 @@ import (
 	"github.com/corebox-os/corebox/pkg/app/node/follower"
 	"github.com/corebox-os/corebox/pkg/app/runs"
 	"github.com/corebox-os/corebox/pkg/base/cadence"
+	"github.com/corebox-os/corebox/pkg/box/rehearsal"
 	"github.com/corebox-os/corebox/pkg/model/finding"
 	"github.com/corebox-os/corebox/pkg/model/project"
-	"github.com/corebox-os/corebox/pkg/model/rehearsal"
 )
 
 const (

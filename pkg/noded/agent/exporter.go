@@ -13,7 +13,7 @@ import (
 	"golang.org/x/net/netutil"
 
 	"github.com/corebox-os/corebox/pkg/base/cadence"
-	"github.com/corebox-os/corebox/pkg/model/nodedconf"
+	"github.com/corebox-os/corebox/pkg/node/nodedconf"
 )
 
 const (

@@ -7,7 +7,7 @@ import (
 
 	"github.com/corebox-os/corebox/pkg/app/node/follower"
 	"github.com/corebox-os/corebox/pkg/base/cadence"
-	"github.com/corebox-os/corebox/pkg/model/datarecord"
+	"github.com/corebox-os/corebox/pkg/box/datarecord"
 	"github.com/corebox-os/corebox/pkg/model/layout"
 )
 

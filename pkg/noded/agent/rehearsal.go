@@ -12,11 +12,11 @@ import (
 	"github.com/corebox-os/corebox/pkg/app/store/records"
 	"github.com/corebox-os/corebox/pkg/base/cadence"
 	"github.com/corebox-os/corebox/pkg/base/ruleset"
+	"github.com/corebox-os/corebox/pkg/box/confine"
+	"github.com/corebox-os/corebox/pkg/box/rehearsal"
 	"github.com/corebox-os/corebox/pkg/cluster/registry"
 	"github.com/corebox-os/corebox/pkg/model/finding"
 	"github.com/corebox-os/corebox/pkg/model/layout"
-	"github.com/corebox-os/corebox/pkg/model/rehearsal"
-	"github.com/corebox-os/corebox/pkg/model/rehearsal/confine"
 )
 
 // rehearsalInterval is how soon noded tries again to confine the node, and notices that its mark was removed.

@@ -10,8 +10,8 @@ import (
 	"sync"
 	"time"
 
+	"github.com/corebox-os/corebox/pkg/login/sshconfig/revocation"
 	"github.com/corebox-os/corebox/pkg/model/layout"
-	"github.com/corebox-os/corebox/pkg/model/sshconfig/revocation"
 	"github.com/corebox-os/corebox/pkg/node/provision"
 )
 

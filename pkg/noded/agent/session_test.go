@@ -19,8 +19,8 @@ import (
 	"github.com/corebox-os/corebox/pkg/cluster/registry"
 	"github.com/corebox-os/corebox/pkg/cluster/uplink"
 	"github.com/corebox-os/corebox/pkg/model/finding"
-	"github.com/corebox-os/corebox/pkg/model/health"
 	"github.com/corebox-os/corebox/pkg/model/layout"
+	"github.com/corebox-os/corebox/pkg/update/health"
 )
 
 func TestACloneDoesNotTakeOverTheStatus(t *testing.T) {

@@ -9,8 +9,8 @@ import (
 
 	"github.com/corebox-os/corebox/pkg/app/backup/savedcluster"
 	"github.com/corebox-os/corebox/pkg/cluster/local"
+	"github.com/corebox-os/corebox/pkg/login/sshconfig"
 	"github.com/corebox-os/corebox/pkg/model/firewall/rules"
-	"github.com/corebox-os/corebox/pkg/model/sshconfig"
 )
 
 // sshServerOf describes the node's sshd. It leaves out what sshd cannot use either, and reports itself.

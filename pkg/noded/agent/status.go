@@ -13,9 +13,9 @@ import (
 	"github.com/corebox-os/corebox/pkg/base/version"
 	"github.com/corebox-os/corebox/pkg/cluster/local"
 	"github.com/corebox-os/corebox/pkg/model/finding"
-	"github.com/corebox-os/corebox/pkg/model/health"
 	"github.com/corebox-os/corebox/pkg/noded/overview"
 	"github.com/corebox-os/corebox/pkg/update/control"
+	"github.com/corebox-os/corebox/pkg/update/health"
 )
 
 // osVersion returns the version of the image, which may differ from the binary's.

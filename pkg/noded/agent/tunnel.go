@@ -15,7 +15,7 @@ import (
 	"github.com/corebox-os/corebox/pkg/cluster/registry"
 	"github.com/corebox-os/corebox/pkg/cluster/wireguard"
 	"github.com/corebox-os/corebox/pkg/model/finding"
-	"github.com/corebox-os/corebox/pkg/model/tunnel"
+	"github.com/corebox-os/corebox/pkg/node/tunnel"
 )
 
 const (

@@ -10,7 +10,7 @@ import (
 	"github.com/corebox-os/corebox/pkg/cluster/discovery"
 	"github.com/corebox-os/corebox/pkg/cluster/registry"
 	"github.com/corebox-os/corebox/pkg/model/layout"
-	"github.com/corebox-os/corebox/pkg/model/tunnel"
+	"github.com/corebox-os/corebox/pkg/node/tunnel"
 )
 
 // followTunnels keeps the members, their reports and the floating addresses up to date. While the tunnel is off it has none, and costs the store nothing.

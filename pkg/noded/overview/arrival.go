@@ -9,7 +9,7 @@ import (
 
 	"github.com/corebox-os/corebox/pkg/cluster/registry"
 	"github.com/corebox-os/corebox/pkg/model/finding"
-	"github.com/corebox-os/corebox/pkg/model/tunnel"
+	"github.com/corebox-os/corebox/pkg/node/tunnel"
 )
 
 // AwaitTunnel waits for the first handshakes of a node that has joined. It fails if traffic is dropped for lack of one, and

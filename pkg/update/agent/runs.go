@@ -6,7 +6,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/corebox-os/corebox/pkg/model/entrance"
+	"github.com/corebox-os/corebox/pkg/box/entrance"
 	"github.com/corebox-os/corebox/pkg/model/project"
 	"github.com/corebox-os/corebox/pkg/update/internal/plan"
 )

@@ -10,7 +10,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/corebox-os/corebox/pkg/model/noded"
+	"github.com/corebox-os/corebox/pkg/base/drainer"
 	"github.com/corebox-os/corebox/pkg/update/bootdisk"
 )
 
@@ -30,10 +30,10 @@ func TestServicesAreWithdrawnBeforeTheReboot(t *testing.T) {
 	w := newWorld(t)
 	n := w.node("a", "")
 	n.write("var/lib/corebox/cluster/state.json", "{}", 0o644)
-	require.NoError(t, os.MkdirAll(filepath.Dir(n.dir+noded.Socket), 0o755))
-	listener, err := net.Listen("unix", n.dir+noded.Socket)
+	require.NoError(t, os.MkdirAll(filepath.Dir(n.dir+drainer.Socket), 0o755))
+	listener, err := net.Listen("unix", n.dir+drainer.Socket)
 	require.NoError(t, err)
-	responses := map[string]string{noded.RedundantPath: `{"ids":["web"]}`, noded.SettlePath: "{}", noded.CheckPath: "[]"}
+	responses := map[string]string{drainer.RedundantPath: `{"ids":["web"]}`, drainer.SettlePath: "{}", drainer.CheckPath: "[]"}
 	server := &http.Server{Handler: http.HandlerFunc(func(out http.ResponseWriter, r *http.Request) {
 		_, _ = io.WriteString(out, responses[r.URL.Path]) // the updater would log a failure
 	})}

@@ -19,7 +19,7 @@ import (
 	"github.com/moby/moby/api/types/container"
 	"github.com/stretchr/testify/require"
 
-	"github.com/corebox-os/corebox/pkg/model/noded"
+	"github.com/corebox-os/corebox/pkg/base/drainer"
 	"github.com/corebox-os/corebox/pkg/update/config"
 	"github.com/corebox-os/corebox/pkg/update/control"
 )
@@ -126,10 +126,10 @@ func (h *host) register(services ...service) {
 }
 
 // checkNow serves noded's socket, with the results of checks that run on request.
-func (h *host) checkNow(results ...noded.Result) {
+func (h *host) checkNow(results ...drainer.Result) {
 	h.t.Chdir(h.root) // the whole path may be too long for a socket
 	h.root = "."
-	listener, err := net.Listen("unix", filepath.Join(h.root, noded.Socket))
+	listener, err := net.Listen("unix", filepath.Join(h.root, drainer.Socket))
 	require.NoError(h.t, err)
 	server := &httptest.Server{Listener: listener, Config: &http.Server{Handler: http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
 		_ = json.NewEncoder(w).Encode(results) // the gate's verdict shows a failure

@@ -7,7 +7,7 @@ import (
 	"os"
 	"strings"
 
-	"github.com/corebox-os/corebox/pkg/model/noded"
+	"github.com/corebox-os/corebox/pkg/base/drainer"
 )
 
 // The files of noded's service discovery.
@@ -38,10 +38,10 @@ func (v service) name() string {
 // services returns none if noded does not run. It has noded run the checks now, because a hook
 // may just have made one fail, and the next regular run may be an hour away.
 func (n Node) services(ctx context.Context) []service {
-	results, _ := noded.Client{Root: n.root}.Check(ctx) // without them, the last results stand
+	results, _ := drainer.Client{Root: n.root}.Check(ctx) // without them, the last results stand
 	problems := map[string]string{}
 	for _, r := range results {
-		if r.Kind == noded.Service {
+		if r.Kind == drainer.Service {
 			problems[r.ID] = r.Problem
 		}
 	}

@@ -9,8 +9,8 @@ import (
 
 	"github.com/moby/moby/api/types/container"
 
+	"github.com/corebox-os/corebox/pkg/box/httpprobe"
 	"github.com/corebox-os/corebox/pkg/model/condition"
-	"github.com/corebox-os/corebox/pkg/model/httpprobe"
 	"github.com/corebox-os/corebox/pkg/model/project"
 )
 

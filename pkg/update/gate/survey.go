@@ -6,7 +6,7 @@ import (
 	"fmt"
 	"maps"
 
-	"github.com/corebox-os/corebox/pkg/model/health"
+	"github.com/corebox-os/corebox/pkg/update/health"
 	"github.com/corebox-os/corebox/pkg/update/internal/lock"
 )
 

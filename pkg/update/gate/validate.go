@@ -13,7 +13,7 @@ import (
 
 	"github.com/corebox-os/corebox/pkg/base/quote"
 	kvconfig "github.com/corebox-os/corebox/pkg/kv/config"
-	"github.com/corebox-os/corebox/pkg/model/health"
+	"github.com/corebox-os/corebox/pkg/update/health"
 )
 
 // validators holds checks of the stored configuration, in the format of health.d.

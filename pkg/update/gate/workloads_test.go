@@ -10,7 +10,7 @@ import (
 	"github.com/moby/moby/api/types/container"
 	"github.com/stretchr/testify/require"
 
-	"github.com/corebox-os/corebox/pkg/model/noded"
+	"github.com/corebox-os/corebox/pkg/base/drainer"
 	"github.com/corebox-os/corebox/pkg/update/internal/lock"
 )
 
@@ -333,11 +333,11 @@ func TestServices(t *testing.T) {
 			h.units["app.service"]["ExecStart"] = "box run --name app image"
 		}, fails, "rejected: service www of app: connection refused"},
 		{"has failed since its last regular check", declared(""), func(h *host) {
-			h.checkNow(noded.Result{Kind: noded.Service, ID: "db", Problem: "timeout"}, noded.Result{Kind: "template", ID: "db"})
+			h.checkNow(drainer.Result{Kind: drainer.Service, ID: "db", Problem: "timeout"}, drainer.Result{Kind: "template", ID: "db"})
 		}, "rejected: service db: timeout"},
 		{"has recovered since its last regular check", declared(""), func(h *host) {
 			fails(h)
-			h.checkNow(noded.Result{Kind: noded.Service, ID: "db"})
+			h.checkNow(drainer.Result{Kind: drainer.Service, ID: "db"})
 		}, kept},
 		{"on another random port", published("always", "tcp"), func(h *host) { h.register(service{Name: "www", ID: "app:40000", Passing: true}) }, kept},
 		{"of a container that stays down", published("no", "tcp"), fails, kept},

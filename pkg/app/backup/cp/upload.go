@@ -26,7 +26,7 @@ import (
 	"github.com/corebox-os/corebox/pkg/app/tarcopy"
 	"github.com/corebox-os/corebox/pkg/base/archive"
 	"github.com/corebox-os/corebox/pkg/base/atomicfile"
-	"github.com/corebox-os/corebox/pkg/model/entrance"
+	"github.com/corebox-os/corebox/pkg/box/entrance"
 )
 
 // An upload of `appctl cp` is FIRST received as a whole, so an interrupted upload changes nothing, and a slow upload holds no lock.

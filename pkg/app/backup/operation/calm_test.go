@@ -7,7 +7,7 @@ import (
 
 	"github.com/corebox-os/corebox/pkg/app/backup/internal/backuptest"
 	"github.com/corebox-os/corebox/pkg/app/reconcile/state"
-	"github.com/corebox-os/corebox/pkg/model/entrance"
+	"github.com/corebox-os/corebox/pkg/box/entrance"
 )
 
 func TestNoBackupWhileAnUpgradeHasClosedTheGroup(t *testing.T) {

@@ -10,7 +10,7 @@ import (
 	"github.com/corebox-os/corebox/pkg/app/reconcile/observe"
 	"github.com/corebox-os/corebox/pkg/app/reconcile/spec"
 	"github.com/corebox-os/corebox/pkg/app/reconcile/state"
-	"github.com/corebox-os/corebox/pkg/model/httpprobe"
+	"github.com/corebox-os/corebox/pkg/box/httpprobe"
 	"github.com/corebox-os/corebox/pkg/model/project"
 )
 

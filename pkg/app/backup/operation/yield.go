@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"github.com/corebox-os/corebox/pkg/app/reconcile/engine"
-	"github.com/corebox-os/corebox/pkg/model/entrance"
+	"github.com/corebox-os/corebox/pkg/box/entrance"
 	"github.com/corebox-os/corebox/pkg/model/project"
 )
 

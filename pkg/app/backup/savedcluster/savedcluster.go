@@ -17,7 +17,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/corebox-os/corebox/pkg/model/datarecord"
+	"github.com/corebox-os/corebox/pkg/box/datarecord"
 	"github.com/corebox-os/corebox/pkg/model/labels"
 	"github.com/corebox-os/corebox/pkg/model/project"
 )

@@ -17,7 +17,7 @@ import (
 	"github.com/corebox-os/corebox/pkg/app/backup/operation"
 	"github.com/corebox-os/corebox/pkg/app/backup/restic"
 	"github.com/corebox-os/corebox/pkg/app/backup/transfer"
-	"github.com/corebox-os/corebox/pkg/model/entrance"
+	"github.com/corebox-os/corebox/pkg/box/entrance"
 	"github.com/corebox-os/corebox/pkg/model/project"
 )
 

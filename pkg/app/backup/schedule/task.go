@@ -17,9 +17,9 @@ import (
 	"github.com/corebox-os/corebox/pkg/app/runs"
 	"github.com/corebox-os/corebox/pkg/app/store/records"
 	"github.com/corebox-os/corebox/pkg/app/supply"
+	"github.com/corebox-os/corebox/pkg/box/rehearsal"
 	"github.com/corebox-os/corebox/pkg/cluster/local"
 	"github.com/corebox-os/corebox/pkg/model/project"
-	"github.com/corebox-os/corebox/pkg/model/rehearsal"
 )
 
 // This file decides whether a job or a backup runs, and records how it has ended.

@@ -18,9 +18,9 @@ import (
 	"github.com/corebox-os/corebox/pkg/app/backup/transfer"
 	"github.com/corebox-os/corebox/pkg/app/reconcile/state"
 	"github.com/corebox-os/corebox/pkg/app/supply"
+	"github.com/corebox-os/corebox/pkg/box/rehearsal"
 	"github.com/corebox-os/corebox/pkg/cluster/local"
 	"github.com/corebox-os/corebox/pkg/model/project"
-	"github.com/corebox-os/corebox/pkg/model/rehearsal"
 )
 
 // probeTimeout is how long a deploy waits for a repository that does not respond.

@@ -13,8 +13,8 @@ import (
 	"github.com/corebox-os/corebox/pkg/app/backup/operation"
 	"github.com/corebox-os/corebox/pkg/app/backup/transfer"
 	"github.com/corebox-os/corebox/pkg/app/reconcile/state"
+	"github.com/corebox-os/corebox/pkg/box/rehearsal"
 	"github.com/corebox-os/corebox/pkg/model/project"
-	"github.com/corebox-os/corebox/pkg/model/rehearsal"
 	"github.com/corebox-os/corebox/pkg/testbed/fsynctest"
 )
 

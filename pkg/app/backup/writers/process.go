@@ -13,7 +13,7 @@ import (
 	"syscall"
 	"time"
 
-	"github.com/corebox-os/corebox/pkg/model/entrance"
+	"github.com/corebox-os/corebox/pkg/box/entrance"
 	"github.com/corebox-os/corebox/pkg/model/project"
 )
 

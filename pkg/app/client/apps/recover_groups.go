@@ -15,7 +15,7 @@ import (
 	"github.com/corebox-os/corebox/pkg/app/client/run"
 	"github.com/corebox-os/corebox/pkg/app/client/succession"
 	"github.com/corebox-os/corebox/pkg/app/rollout"
-	"github.com/corebox-os/corebox/pkg/model/datarecord"
+	"github.com/corebox-os/corebox/pkg/box/datarecord"
 )
 
 // This file takes the groups of a recovery, each through the plan of any other verb.

@@ -1,8 +1,8 @@
 package apps
 
 import (
+	"github.com/corebox-os/corebox/pkg/box/rehearsal"
 	"github.com/corebox-os/corebox/pkg/model/project"
-	"github.com/corebox-os/corebox/pkg/model/rehearsal"
 )
 
 // IsByHand reports whether a container with some labels is neither a group's nor one that works for the node, as restic's does.

@@ -5,7 +5,7 @@ import (
 	"slices"
 
 	"github.com/corebox-os/corebox/pkg/app/client/plan"
-	"github.com/corebox-os/corebox/pkg/model/tunnel"
+	"github.com/corebox-os/corebox/pkg/node/tunnel"
 )
 
 // readNetwork sets the facts about the ways between the nodes. It comes AFTER readProxy.

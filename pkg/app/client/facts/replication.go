@@ -5,7 +5,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/corebox-os/corebox/pkg/model/exposure"
+	"github.com/corebox-os/corebox/pkg/app/exposure"
 	"github.com/corebox-os/corebox/pkg/model/project"
 )
 

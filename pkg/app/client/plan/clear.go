@@ -7,7 +7,7 @@ import (
 	"slices"
 
 	"github.com/corebox-os/corebox/pkg/model/project"
-	"github.com/corebox-os/corebox/pkg/model/tunnel"
+	"github.com/corebox-os/corebox/pkg/node/tunnel"
 )
 
 // This file finds the traffic that would cross between two nodes without encryption.

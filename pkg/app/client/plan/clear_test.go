@@ -8,7 +8,7 @@ import (
 
 	"github.com/corebox-os/corebox/pkg/model/advice"
 	"github.com/corebox-os/corebox/pkg/model/project"
-	"github.com/corebox-os/corebox/pkg/model/tunnel"
+	"github.com/corebox-os/corebox/pkg/node/tunnel"
 )
 
 const publicAddress, otherPublicAddress = "203.0.113.1", "198.51.100.2"

@@ -4,7 +4,7 @@ import (
 	"fmt"
 	"slices"
 
-	"github.com/corebox-os/corebox/pkg/model/datarecord"
+	"github.com/corebox-os/corebox/pkg/box/datarecord"
 	"github.com/corebox-os/corebox/pkg/model/project"
 )
 

@@ -6,9 +6,9 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/corebox-os/corebox/pkg/app/exposure"
 	"github.com/corebox-os/corebox/pkg/model/advice"
 	"github.com/corebox-os/corebox/pkg/model/egress"
-	"github.com/corebox-os/corebox/pkg/model/exposure"
 	"github.com/corebox-os/corebox/pkg/model/project"
 )
 

@@ -5,8 +5,8 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/corebox-os/corebox/pkg/app/exposure"
 	"github.com/corebox-os/corebox/pkg/model/advice"
-	"github.com/corebox-os/corebox/pkg/model/exposure"
 	"github.com/corebox-os/corebox/pkg/model/privateport"
 	"github.com/corebox-os/corebox/pkg/model/project"
 )

@@ -8,7 +8,7 @@ import (
 
 	"github.com/corebox-os/corebox/pkg/app/neighbours"
 	"github.com/corebox-os/corebox/pkg/base/span"
-	"github.com/corebox-os/corebox/pkg/model/datarecord"
+	"github.com/corebox-os/corebox/pkg/box/datarecord"
 	"github.com/corebox-os/corebox/pkg/model/project"
 )
 

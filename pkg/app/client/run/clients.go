@@ -10,8 +10,8 @@ import (
 	"github.com/corebox-os/corebox/pkg/app/client/facts"
 	"github.com/corebox-os/corebox/pkg/app/client/plan"
 	"github.com/corebox-os/corebox/pkg/base/clock"
+	"github.com/corebox-os/corebox/pkg/box/httpprobe"
 	"github.com/corebox-os/corebox/pkg/model/finding"
-	"github.com/corebox-os/corebox/pkg/model/httpprobe"
 )
 
 // reconnectPatience is how long another application may fail after its server works again.

@@ -10,8 +10,8 @@ import (
 	clientv3 "go.etcd.io/etcd/client/v3"
 
 	"github.com/corebox-os/corebox/pkg/app/store/keys"
+	"github.com/corebox-os/corebox/pkg/login/sshconfig/revocation"
 	"github.com/corebox-os/corebox/pkg/model/layout"
-	"github.com/corebox-os/corebox/pkg/model/sshconfig/revocation"
 )
 
 // StoreRevocations stores all records or none. Each node follows them as soon as it reaches the store.

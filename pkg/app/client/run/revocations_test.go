@@ -19,9 +19,9 @@ import (
 	"github.com/corebox-os/corebox/pkg/cluster/pki"
 	"github.com/corebox-os/corebox/pkg/cluster/registry"
 	"github.com/corebox-os/corebox/pkg/cluster/storetest"
+	"github.com/corebox-os/corebox/pkg/login/sshconfig/revocation"
 	"github.com/corebox-os/corebox/pkg/model/layout"
 	"github.com/corebox-os/corebox/pkg/model/project"
-	"github.com/corebox-os/corebox/pkg/model/sshconfig/revocation"
 )
 
 func TestARecoveryKeepsKeysRevoked(t *testing.T) {

@@ -7,7 +7,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/corebox-os/corebox/pkg/model/datarecord"
+	"github.com/corebox-os/corebox/pkg/box/datarecord"
 )
 
 // This file plans the step that tells the nodes which data is owed, and reads their records before a node is removed.

@@ -10,9 +10,9 @@ import (
 	"time"
 
 	"github.com/corebox-os/corebox/pkg/app/rollout"
+	"github.com/corebox-os/corebox/pkg/box/datarecord"
 	"github.com/corebox-os/corebox/pkg/cluster/registry"
 	"github.com/corebox-os/corebox/pkg/model/advice"
-	"github.com/corebox-os/corebox/pkg/model/datarecord"
 	"github.com/corebox-os/corebox/pkg/model/project"
 )
 

@@ -8,8 +8,8 @@ import (
 	"time"
 
 	"github.com/corebox-os/corebox/pkg/app/client/plan"
+	"github.com/corebox-os/corebox/pkg/box/datarecord"
 	"github.com/corebox-os/corebox/pkg/cluster/registry"
-	"github.com/corebox-os/corebox/pkg/model/datarecord"
 )
 
 // A Command is what a Plan is for.

@@ -12,8 +12,8 @@ import (
 
 	"github.com/corebox-os/corebox/pkg/app/store/groupconfig"
 	"github.com/corebox-os/corebox/pkg/box/quadlet"
-	"github.com/corebox-os/corebox/pkg/model/nodedconf"
 	"github.com/corebox-os/corebox/pkg/model/project"
+	"github.com/corebox-os/corebox/pkg/node/nodedconf"
 )
 
 // standbyUnit runs a service while the node holds its lock. Its text does not depend on the

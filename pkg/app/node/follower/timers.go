@@ -9,8 +9,8 @@ import (
 	"github.com/corebox-os/corebox/pkg/app/runs"
 	"github.com/corebox-os/corebox/pkg/app/store/groupconfig"
 	"github.com/corebox-os/corebox/pkg/base/cron"
-	"github.com/corebox-os/corebox/pkg/model/nodedconf"
 	"github.com/corebox-os/corebox/pkg/model/project"
+	"github.com/corebox-os/corebox/pkg/node/nodedconf"
 )
 
 // timerUnit also fires when it starts, for a run that no node was there for, and now and then for a run that has failed.

@@ -5,7 +5,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/corebox-os/corebox/pkg/model/httpprobe"
+	"github.com/corebox-os/corebox/pkg/box/httpprobe"
 	"github.com/corebox-os/corebox/pkg/model/project"
 )
 

@@ -5,7 +5,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/corebox-os/corebox/pkg/model/exposure"
+	"github.com/corebox-os/corebox/pkg/app/exposure"
 	"github.com/corebox-os/corebox/pkg/model/finding"
 	"github.com/corebox-os/corebox/pkg/model/project"
 )

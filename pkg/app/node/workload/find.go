@@ -8,7 +8,7 @@ import (
 
 	"github.com/moby/moby/api/types/container"
 
-	"github.com/corebox-os/corebox/pkg/model/noded"
+	"github.com/corebox-os/corebox/pkg/base/drainer"
 	"github.com/corebox-os/corebox/pkg/model/project"
 	"github.com/corebox-os/corebox/pkg/model/service"
 )
@@ -90,7 +90,7 @@ func (n Node) Find(ctx context.Context, name string) (s Set, standby bool, err e
 	}
 	results, err := n.check(ctx)
 	for _, r := range results {
-		if r.Kind != noded.Service || r.Name != name {
+		if r.Kind != drainer.Service || r.Name != name {
 			continue
 		}
 		if r.Unit != "" {
@@ -103,7 +103,7 @@ func (n Node) Find(ctx context.Context, name string) (s Set, standby bool, err e
 }
 
 // containerOf returns the name of the container that has registered a service, or "".
-func containerOf(r noded.Result) string {
+func containerOf(r drainer.Result) string {
 	if !r.Container {
 		return ""
 	}

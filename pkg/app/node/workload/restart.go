@@ -15,8 +15,8 @@ import (
 	"github.com/moby/moby/client"
 
 	"github.com/corebox-os/corebox/pkg/base/clock"
+	"github.com/corebox-os/corebox/pkg/base/drainer"
 	"github.com/corebox-os/corebox/pkg/model/condition"
-	"github.com/corebox-os/corebox/pkg/model/noded"
 	"github.com/corebox-os/corebox/pkg/model/project"
 )
 
@@ -49,11 +49,11 @@ const blameless = 10 * time.Second
 // restarts is held during a restart, because all restarts share the drain's holder.
 var restarts sync.Mutex
 
-func (n Node) noded() noded.Client { return noded.Client{Root: string(n.Root)} }
+func (n Node) noded() drainer.Client { return drainer.Client{Root: string(n.Root)} }
 
-func (n Node) check(ctx context.Context) ([]noded.Result, error) {
+func (n Node) check(ctx context.Context) ([]drainer.Result, error) {
 	results, err := n.noded().Check(ctx)
-	if errors.Is(err, noded.ErrNotRunning) { // service discovery is starting, and has registered nothing
+	if errors.Is(err, drainer.ErrNotRunning) { // service discovery is starting, and has registered nothing
 		return nil, nil
 	}
 	return results, err
@@ -66,7 +66,7 @@ type Proof struct {
 }
 
 // lastingID leaves the node's port out for a group's container, because a random port changes with each start.
-func lastingID(r noded.Result) string {
+func lastingID(r drainer.Result) string {
 	if r.Group == "" || !r.Container {
 		return r.ID
 	}
@@ -77,8 +77,8 @@ func lastingID(r noded.Result) string {
 	return id
 }
 
-func isService(r noded.Result, ids ...string) bool {
-	return r.Kind == noded.Service && (slices.Contains(ids, lastingID(r)) || slices.Contains(ids, r.ID))
+func isService(r drainer.Result, ids ...string) bool {
+	return r.Kind == drainer.Service && (slices.Contains(ids, lastingID(r)) || slices.Contains(ids, r.ID))
 }
 
 // Prove returns the proof for a restart. It also has the earlier services that are still
@@ -91,7 +91,7 @@ func (n Node) Prove(ctx context.Context, s Set, earlier ...string) (Proof, error
 		concerned := slices.Contains(s.Containers, name) || s.mayOwn(r) || s.hasUnit(ownerOf(name, owners))
 		works := r.Problem == "" && concerned
 		owed := works || isService(r, earlier...)
-		if r.Kind == noded.Service && owed {
+		if r.Kind == drainer.Service && owed {
 			p.Services = append(p.Services, lastingID(r))
 		}
 	}
@@ -105,10 +105,10 @@ func (s Set) hasUnit(name string) bool {
 }
 
 // mayOwn reports whether a unit of the set may run a service. A service without UNIT may be any unit's.
-func (s Set) mayOwn(r noded.Result) bool {
+func (s Set) mayOwn(r drainer.Result) bool {
 	ownerUnknown := r.Unit == "" && len(s.Units) > 0
 	owned := ownerUnknown || s.hasUnit(r.Unit)
-	return owned && !r.Container && r.Kind == noded.Service
+	return owned && !r.Container && r.Kind == drainer.Service
 }
 
 // Drained calls restart while the services of a set's units are out of DNS, if other nodes have
@@ -120,7 +120,7 @@ func (n Node) Drained(ctx context.Context, s Set, restart func() error) error {
 	if err != nil {
 		return err
 	}
-	results = slices.DeleteFunc(results, func(r noded.Result) bool { return !s.mayOwn(r) })
+	results = slices.DeleteFunc(results, func(r drainer.Result) bool { return !s.mayOwn(r) })
 	if len(results) == 0 {
 		return restart()
 	}
@@ -129,13 +129,13 @@ func (n Node) Drained(ctx context.Context, s Set, restart func() error) error {
 		return fmt.Errorf("cannot drain the services: %w", err)
 	}
 	redundant.IDs = slices.DeleteFunc(redundant.IDs, func(id string) bool {
-		return !slices.ContainsFunc(results, func(r noded.Result) bool { return r.ID == id })
+		return !slices.ContainsFunc(results, func(r drainer.Result) bool { return r.ID == id })
 	})
 	if len(redundant.IDs) == 0 {
 		return restart()
 	}
-	defer func() { _ = n.noded().Undrain(context.WithoutCancel(ctx), noded.Restart) }()          // the hold ends even if the store is away
-	if err := n.noded().Drain(ctx, noded.Restart, noded.Scope{IDs: redundant.IDs}); err != nil { // the locks stay
+	defer func() { _ = n.noded().Undrain(context.WithoutCancel(ctx), drainer.Restart) }()            // the hold ends even if the store is away
+	if err := n.noded().Drain(ctx, drainer.Restart, drainer.Scope{IDs: redundant.IDs}); err != nil { // the locks stay
 		return fmt.Errorf("cannot drain the services: %w", err)
 	}
 	return restart()
@@ -145,7 +145,7 @@ func (n Node) Drained(ctx context.Context, s Set, restart func() error) error {
 func (n Node) EndStaleDrain(ctx context.Context) error {
 	restarts.Lock()
 	defer restarts.Unlock()
-	return n.noded().Undrain(ctx, noded.Restart)
+	return n.noded().Undrain(ctx, drainer.Restart)
 }
 
 // Restart restarts or starts all of a set, and waits until it is healthy.
@@ -343,7 +343,7 @@ func (n Node) look(ctx context.Context, p Proof) (seen sighting, err error) {
 		return seen, err
 	}
 	for _, id := range p.Services {
-		i := slices.IndexFunc(results, func(r noded.Result) bool { return isService(r, id) })
+		i := slices.IndexFunc(results, func(r drainer.Result) bool { return isService(r, id) })
 		if i < 0 || results[i].Problem != "" {
 			return seen, fmt.Errorf("the service %s does not pass its check", id)
 		}
@@ -375,7 +375,7 @@ func (n Node) lookAtContainer(ctx context.Context, name string) (seen sighting, 
 
 // Reboot withdraws the services that other nodes have too, calls drained, and reboots.
 func (n Node) Reboot(ctx context.Context, drained func() error) error {
-	err := n.noded().DrainRedundant(ctx, noded.Shutdown)
+	err := n.noded().DrainRedundant(ctx, drainer.Shutdown)
 	if err == nil {
 		err = drained()
 	}
@@ -383,7 +383,7 @@ func (n Node) Reboot(ctx context.Context, drained func() error) error {
 		_, err = systemctl(context.WithoutCancel(ctx), "reboot")
 	}
 	if err != nil {
-		_ = n.noded().Undrain(context.WithoutCancel(ctx), noded.Shutdown) // the hold ends even if the store is away
+		_ = n.noded().Undrain(context.WithoutCancel(ctx), drainer.Shutdown) // the hold ends even if the store is away
 		return fmt.Errorf("cannot reboot: %w", err)
 	}
 	return nil

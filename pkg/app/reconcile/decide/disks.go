@@ -6,7 +6,7 @@ import (
 
 	"github.com/corebox-os/corebox/pkg/app/reconcile/spec"
 	"github.com/corebox-os/corebox/pkg/app/reconcile/state"
-	"github.com/corebox-os/corebox/pkg/model/datarecord"
+	"github.com/corebox-os/corebox/pkg/box/datarecord"
 )
 
 // A diskGuard keeps the record of each place of data, and keeps a service off a place that lacks its data: because that

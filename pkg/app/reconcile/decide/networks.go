@@ -6,7 +6,7 @@ import (
 
 	"github.com/corebox-os/corebox/pkg/app/reconcile/spec"
 	"github.com/corebox-os/corebox/pkg/app/reconcile/state"
-	"github.com/corebox-os/corebox/pkg/model/lockout"
+	"github.com/corebox-os/corebox/pkg/login/lockout"
 )
 
 func attached(containers state.Containers, n state.Network) state.Containers {

@@ -8,7 +8,7 @@ import (
 
 	"github.com/corebox-os/corebox/pkg/app/reconcile/spec"
 	"github.com/corebox-os/corebox/pkg/app/reconcile/state"
-	"github.com/corebox-os/corebox/pkg/model/lockout"
+	"github.com/corebox-os/corebox/pkg/login/lockout"
 )
 
 func TestANetworkWithoutAddressesIsRefused(t *testing.T) {

@@ -10,9 +10,9 @@ import (
 	"github.com/moby/moby/api/types/container"
 	"github.com/moby/moby/client"
 
+	"github.com/corebox-os/corebox/pkg/base/drainer"
+	"github.com/corebox-os/corebox/pkg/box/entrance"
 	"github.com/corebox-os/corebox/pkg/model/condition"
-	"github.com/corebox-os/corebox/pkg/model/entrance"
-	"github.com/corebox-os/corebox/pkg/model/noded"
 	"github.com/corebox-os/corebox/pkg/model/project"
 )
 
@@ -26,7 +26,7 @@ func (e *Engine) DrainEntrance(ctx context.Context) error {
 		return err
 	}
 	if e.hasSites() {
-		if err := (noded.Client{Root: e.Local.Root}).Divert(ctx, e.Local.Group); err != nil { // then some requests fail that could have waited
+		if err := (drainer.Client{Root: e.Local.Root}).Divert(ctx, e.Local.Group); err != nil { // then some requests fail that could have waited
 			e.Warnf("cannot tell the proxy to hold requests: %v", err)
 		}
 	}

@@ -7,8 +7,8 @@ import (
 	"github.com/corebox-os/corebox/pkg/app/reconcile/decide"
 	"github.com/corebox-os/corebox/pkg/app/reconcile/spec"
 	"github.com/corebox-os/corebox/pkg/app/reconcile/state"
-	"github.com/corebox-os/corebox/pkg/model/entrance"
-	"github.com/corebox-os/corebox/pkg/model/httpprobe"
+	"github.com/corebox-os/corebox/pkg/box/entrance"
+	"github.com/corebox-os/corebox/pkg/box/httpprobe"
 	"github.com/corebox-os/corebox/pkg/model/project"
 )
 

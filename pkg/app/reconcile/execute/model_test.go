@@ -15,9 +15,9 @@ import (
 	"github.com/corebox-os/corebox/pkg/app/reconcile/decide"
 	"github.com/corebox-os/corebox/pkg/app/reconcile/spec"
 	"github.com/corebox-os/corebox/pkg/app/reconcile/state"
+	"github.com/corebox-os/corebox/pkg/box/datarecord"
+	"github.com/corebox-os/corebox/pkg/box/httpprobe"
 	"github.com/corebox-os/corebox/pkg/model/condition"
-	"github.com/corebox-os/corebox/pkg/model/datarecord"
-	"github.com/corebox-os/corebox/pkg/model/httpprobe"
 	"github.com/corebox-os/corebox/pkg/model/project"
 )
 

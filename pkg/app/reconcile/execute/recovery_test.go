@@ -8,7 +8,7 @@ import (
 	"github.com/corebox-os/corebox/pkg/app/reconcile/decide"
 	"github.com/corebox-os/corebox/pkg/app/reconcile/spec"
 	"github.com/corebox-os/corebox/pkg/app/reconcile/state"
-	"github.com/corebox-os/corebox/pkg/model/datarecord"
+	"github.com/corebox-os/corebox/pkg/box/datarecord"
 	"github.com/corebox-os/corebox/pkg/model/project"
 )
 

@@ -5,8 +5,8 @@ import (
 	"slices"
 
 	"github.com/corebox-os/corebox/pkg/app/reconcile/state"
+	"github.com/corebox-os/corebox/pkg/box/httpprobe"
 	"github.com/corebox-os/corebox/pkg/model/condition"
-	"github.com/corebox-os/corebox/pkg/model/httpprobe"
 	"github.com/corebox-os/corebox/pkg/model/project"
 )
 

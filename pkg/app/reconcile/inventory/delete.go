@@ -16,7 +16,7 @@ import (
 	"github.com/corebox-os/corebox/pkg/app/reconcile/spec"
 	"github.com/corebox-os/corebox/pkg/app/reconcile/state"
 	"github.com/corebox-os/corebox/pkg/app/servicelog"
-	"github.com/corebox-os/corebox/pkg/model/noded"
+	"github.com/corebox-os/corebox/pkg/base/drainer"
 	"github.com/corebox-os/corebox/pkg/model/project"
 )
 
@@ -78,7 +78,7 @@ func (s *survey) removeVolume(ctx context.Context, boxd client.APIClient, l proj
 		return refusal
 	}
 	for _, service := range one.Services {
-		isOnlyData, err := noded.Client{Root: l.Root}.HasData(ctx, l.Group, service)
+		isOnlyData, err := drainer.Client{Root: l.Root}.HasData(ctx, l.Group, service)
 		if isOnlyData || err != nil {
 			return errors.Join(refusal, err)
 		}

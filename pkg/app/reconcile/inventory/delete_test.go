@@ -16,7 +16,7 @@ import (
 	"github.com/corebox-os/corebox/pkg/app/reconcile/observe"
 	"github.com/corebox-os/corebox/pkg/app/reconcile/spec"
 	"github.com/corebox-os/corebox/pkg/app/servicelog"
-	"github.com/corebox-os/corebox/pkg/model/noded"
+	"github.com/corebox-os/corebox/pkg/base/drainer"
 	"github.com/corebox-os/corebox/pkg/model/project"
 	"github.com/corebox-os/corebox/pkg/testbed/fsynctest"
 )
@@ -95,7 +95,7 @@ func TestWhenAGuardedVolumeGoes(t *testing.T) {
 
 func serveAsNoded(t *testing.T, root, response string) {
 	fsynctest.Write(t, root, "var/lib/corebox/cluster/state.json run/corebox/other")
-	listener, err := net.Listen("unix", root+noded.Socket)
+	listener, err := net.Listen("unix", root+drainer.Socket)
 	require.NoError(t, err)
 	respond := func(w http.ResponseWriter, _ *http.Request) { _, _ = io.WriteString(w, response) } // the client reports a failure
 	server := &httptest.Server{Listener: listener, Config: &http.Server{Handler: http.HandlerFunc(respond)}}

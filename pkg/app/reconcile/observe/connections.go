@@ -11,7 +11,7 @@ import (
 	"net/url"
 	"strings"
 
-	"github.com/corebox-os/corebox/pkg/model/entrance"
+	"github.com/corebox-os/corebox/pkg/box/entrance"
 )
 
 // This file asks boxd where the project's containers connect to.

@@ -17,8 +17,8 @@ import (
 	"github.com/corebox-os/corebox/pkg/app/reconcile/shipping"
 	"github.com/corebox-os/corebox/pkg/app/reconcile/spec"
 	"github.com/corebox-os/corebox/pkg/app/reconcile/state"
+	"github.com/corebox-os/corebox/pkg/box/datarecord"
 	"github.com/corebox-os/corebox/pkg/box/hostpath"
-	"github.com/corebox-os/corebox/pkg/model/datarecord"
 )
 
 // maxStamped bounds the walk for a stamp, during which the service is stopped.

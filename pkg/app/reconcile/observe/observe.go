@@ -27,11 +27,11 @@ import (
 	"github.com/corebox-os/corebox/pkg/app/reconcile/spec"
 	"github.com/corebox-os/corebox/pkg/app/reconcile/state"
 	"github.com/corebox-os/corebox/pkg/app/space"
+	"github.com/corebox-os/corebox/pkg/box/datarecord"
 	"github.com/corebox-os/corebox/pkg/box/hostpath"
 	"github.com/corebox-os/corebox/pkg/box/hostport"
+	"github.com/corebox-os/corebox/pkg/login/lockout/survey"
 	"github.com/corebox-os/corebox/pkg/model/condition"
-	"github.com/corebox-os/corebox/pkg/model/datarecord"
-	"github.com/corebox-os/corebox/pkg/model/lockout/survey"
 	"github.com/corebox-os/corebox/pkg/model/project"
 )
 

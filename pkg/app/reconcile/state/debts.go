@@ -4,7 +4,7 @@ import (
 	"maps"
 	"slices"
 
-	"github.com/corebox-os/corebox/pkg/model/datarecord"
+	"github.com/corebox-os/corebox/pkg/box/datarecord"
 )
 
 // NoteDebt takes up what the cluster owes a service, which may be the zero value. Data that has arrived earlier does not pay it.

@@ -13,9 +13,9 @@ import (
 	"github.com/moby/moby/api/types/mount"
 
 	"github.com/corebox-os/corebox/pkg/app/reconcile/spec"
+	"github.com/corebox-os/corebox/pkg/box/datarecord"
+	"github.com/corebox-os/corebox/pkg/login/lockout"
 	"github.com/corebox-os/corebox/pkg/model/condition"
-	"github.com/corebox-os/corebox/pkg/model/datarecord"
-	"github.com/corebox-os/corebox/pkg/model/lockout"
 	"github.com/corebox-os/corebox/pkg/model/project"
 )
 

@@ -15,7 +15,7 @@ import (
 	"github.com/moby/moby/api/types/mount"
 
 	"github.com/corebox-os/corebox/pkg/app/reconcile/spec"
-	"github.com/corebox-os/corebox/pkg/model/datarecord"
+	"github.com/corebox-os/corebox/pkg/box/datarecord"
 )
 
 // A Record is what the engine cannot tell, or would forget with a container. Its slices and inner maps are

@@ -5,7 +5,7 @@ import (
 	"slices"
 
 	"github.com/corebox-os/corebox/pkg/app/rollout"
-	"github.com/corebox-os/corebox/pkg/model/datarecord"
+	"github.com/corebox-os/corebox/pkg/box/datarecord"
 	"github.com/corebox-os/corebox/pkg/model/project"
 )
 

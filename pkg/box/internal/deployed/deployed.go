@@ -12,7 +12,7 @@ import (
 	"github.com/containerd/errdefs"
 	"github.com/moby/moby/api/types/volume"
 
-	"github.com/corebox-os/corebox/pkg/model/noded"
+	"github.com/corebox-os/corebox/pkg/base/drainer"
 	"github.com/corebox-os/corebox/pkg/model/project"
 )
 
@@ -42,7 +42,7 @@ func Read(ctx context.Context, root string) Guard {
 					if part != "" || damage != nil {
 						return true, damage
 					}
-					return noded.Client{Root: root}.Belongs(ctx, l.Group, name)
+					return drainer.Client{Root: root}.Belongs(ctx, l.Group, name)
 				}),
 			})
 		}

@@ -5,9 +5,9 @@ import (
 	"fmt"
 	"sync"
 
+	"github.com/corebox-os/corebox/pkg/box/datarecord"
+	"github.com/corebox-os/corebox/pkg/box/entrance"
 	"github.com/corebox-os/corebox/pkg/box/hostpath"
-	"github.com/corebox-os/corebox/pkg/model/datarecord"
-	"github.com/corebox-os/corebox/pkg/model/entrance"
 	"github.com/corebox-os/corebox/pkg/model/project"
 )
 

@@ -9,7 +9,7 @@ import (
 	"github.com/pkg/sftp"
 	"github.com/stretchr/testify/require"
 
-	"github.com/corebox-os/corebox/pkg/model/sshconfig/sftpoptions"
+	"github.com/corebox-os/corebox/pkg/login/sshconfig/sftpoptions"
 )
 
 // connect starts a session in a new directory, which is also the test's.

@@ -10,7 +10,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/corebox-os/corebox/pkg/model/sshconfig/sftpoptions"
+	"github.com/corebox-os/corebox/pkg/login/sshconfig/sftpoptions"
 	"github.com/corebox-os/corebox/pkg/testbed/need"
 )
 

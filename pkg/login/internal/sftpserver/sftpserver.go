@@ -14,7 +14,7 @@ import (
 
 	"github.com/pkg/sftp"
 
-	"github.com/corebox-os/corebox/pkg/model/sshconfig/sftpoptions"
+	"github.com/corebox-os/corebox/pkg/login/sshconfig/sftpoptions"
 )
 
 // A Session is one client's.

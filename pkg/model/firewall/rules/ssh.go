@@ -5,7 +5,7 @@ import (
 	"net"
 	"slices"
 
-	"github.com/corebox-os/corebox/pkg/model/sshconfig"
+	"github.com/corebox-os/corebox/pkg/login/sshconfig"
 )
 
 // SSHPorts returns the ports on which sshd listens, by its configuration below root.

@@ -12,8 +12,8 @@ import (
 
 	"github.com/corebox-os/corebox/pkg/app/store/records"
 	"github.com/corebox-os/corebox/pkg/cluster/pki"
+	"github.com/corebox-os/corebox/pkg/login/sshconfig/revocation"
 	"github.com/corebox-os/corebox/pkg/model/layout"
-	"github.com/corebox-os/corebox/pkg/model/sshconfig/revocation"
 	"github.com/corebox-os/corebox/pkg/node/plan"
 	"github.com/corebox-os/corebox/pkg/node/provision"
 )

@@ -8,7 +8,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/corebox-os/corebox/pkg/model/httpprobe"
+	"github.com/corebox-os/corebox/pkg/box/httpprobe"
 )
 
 // This file sends logs that are too long for noded's memory. It reads all containers at once, and holds one entry of each.

@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"github.com/corebox-os/corebox/pkg/app/servicelog"
-	"github.com/corebox-os/corebox/pkg/model/httpprobe"
+	"github.com/corebox-os/corebox/pkg/box/httpprobe"
 	"github.com/corebox-os/corebox/pkg/model/project"
 )
 

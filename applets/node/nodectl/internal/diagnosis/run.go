@@ -11,7 +11,7 @@ import (
 	"syscall"
 	"time"
 
-	"github.com/corebox-os/corebox/pkg/model/health"
+	"github.com/corebox-os/corebox/pkg/update/health"
 )
 
 // issueFile is shown above the login prompts. corebox-booted.service removes it too.

@@ -8,7 +8,7 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/corebox-os/corebox/pkg/model/health"
+	"github.com/corebox-os/corebox/pkg/update/health"
 )
 
 // A Unit holds the systemd properties of the same names.

@@ -15,7 +15,7 @@ import (
 	"github.com/corebox-os/corebox/pkg/base/kmod"
 	"github.com/corebox-os/corebox/pkg/base/size"
 	"github.com/corebox-os/corebox/pkg/disk/layout"
-	"github.com/corebox-os/corebox/pkg/model/authorized"
+	"github.com/corebox-os/corebox/pkg/login/authorized"
 	"github.com/corebox-os/corebox/pkg/node/provision"
 )
 

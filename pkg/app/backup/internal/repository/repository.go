@@ -13,8 +13,8 @@ import (
 	"github.com/corebox-os/corebox/pkg/app/backup/restic"
 	"github.com/corebox-os/corebox/pkg/app/backup/transfer"
 	"github.com/corebox-os/corebox/pkg/app/runs"
+	"github.com/corebox-os/corebox/pkg/box/rehearsal"
 	"github.com/corebox-os/corebox/pkg/model/project"
-	"github.com/corebox-os/corebox/pkg/model/rehearsal"
 )
 
 // A Repository belongs to one service, or to all services that inherit their backups.

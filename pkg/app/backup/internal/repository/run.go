@@ -24,8 +24,8 @@ import (
 	"github.com/corebox-os/corebox/pkg/app/backup/operation"
 	"github.com/corebox-os/corebox/pkg/app/backup/restic"
 	"github.com/corebox-os/corebox/pkg/app/reconcile/observe"
+	"github.com/corebox-os/corebox/pkg/box/rehearsal"
 	"github.com/corebox-os/corebox/pkg/model/project"
-	"github.com/corebox-os/corebox/pkg/model/rehearsal"
 )
 
 // This file runs restic in a container.

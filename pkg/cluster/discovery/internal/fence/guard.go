@@ -10,8 +10,8 @@ import (
 
 	"github.com/sirupsen/logrus"
 
+	"github.com/corebox-os/corebox/pkg/base/drainer"
 	"github.com/corebox-os/corebox/pkg/model/lockfile"
-	"github.com/corebox-os/corebox/pkg/model/noded"
 )
 
 const (
@@ -135,9 +135,9 @@ func (g *guard) start(ctx context.Context) {
 	}
 	ctx, cancel := context.WithTimeout(ctx, readyWithin)
 	defer cancel()
-	unready := func(r noded.Result) bool { return r.Kind == noded.Service && r.Lock == g.Name && r.Problem != "" }
+	unready := func(r drainer.Result) bool { return r.Kind == drainer.Service && r.Lock == g.Name && r.Problem != "" }
 	for ctx.Err() == nil {
-		results, err := noded.Client{Root: g.Root}.Check(ctx)
+		results, err := drainer.Client{Root: g.Root}.Check(ctx)
 		if err == nil && !slices.ContainsFunc(results, unready) {
 			return
 		}

@@ -8,7 +8,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/corebox-os/corebox/pkg/model/entrance"
+	"github.com/corebox-os/corebox/pkg/box/entrance"
 )
 
 // tracked is somewhat longer than the kernel remembers a closed connection.

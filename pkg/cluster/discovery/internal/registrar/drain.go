@@ -8,7 +8,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/corebox-os/corebox/pkg/model/noded"
+	"github.com/corebox-os/corebox/pkg/base/drainer"
 	"github.com/corebox-os/corebox/pkg/model/service"
 )
 
@@ -57,7 +57,7 @@ func (r *Registrar) publish(m *monitor) {
 
 // Hold replaces the set of services that stay out of the store. Their checks go on. mayBeDrained says that
 // the operator's order has not been read, which keeps all out of the store, but withdraws none.
-func (r *Registrar) Hold(scope noded.Scope, mayBeDrained bool) {
+func (r *Registrar) Hold(scope drainer.Scope, mayBeDrained bool) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	r.hold, r.mayBeDrained = scope, mayBeDrained

@@ -17,8 +17,8 @@ import (
 	"github.com/sirupsen/logrus"
 
 	"github.com/corebox-os/corebox/pkg/base/cadence"
+	"github.com/corebox-os/corebox/pkg/base/drainer"
 	"github.com/corebox-os/corebox/pkg/cluster/discovery/internal/probe"
-	"github.com/corebox-os/corebox/pkg/model/noded"
 	"github.com/corebox-os/corebox/pkg/model/service"
 )
 
@@ -41,7 +41,7 @@ type Registrar struct {
 	monitors map[string]*monitor // by ID
 	running  sync.WaitGroup
 
-	hold         noded.Scope
+	hold         drainer.Scope
 	mayBeDrained bool
 }
 

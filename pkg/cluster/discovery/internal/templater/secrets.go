@@ -13,7 +13,7 @@ import (
 
 	"github.com/corebox-os/corebox/pkg/cluster/local"
 	"github.com/corebox-os/corebox/pkg/cluster/secret"
-	"github.com/corebox-os/corebox/pkg/model/render"
+	"github.com/corebox-os/corebox/pkg/node/nodedconf/render"
 )
 
 // Secrets gives a job the secrets of the node. The zero value gives it none.

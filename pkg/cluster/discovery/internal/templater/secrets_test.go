@@ -8,7 +8,7 @@ import (
 	"testing"
 
 	"github.com/corebox-os/corebox/pkg/cluster/local"
-	"github.com/corebox-os/corebox/pkg/model/nodedconf"
+	"github.com/corebox-os/corebox/pkg/node/nodedconf"
 )
 
 func TestWhichTemplatesGetSecrets(t *testing.T) {

@@ -14,8 +14,8 @@ import (
 	"github.com/corebox-os/corebox/pkg/cluster/mirror"
 	"github.com/corebox-os/corebox/pkg/cluster/registry"
 	"github.com/corebox-os/corebox/pkg/model/layout"
-	"github.com/corebox-os/corebox/pkg/model/render"
 	"github.com/corebox-os/corebox/pkg/model/service"
+	"github.com/corebox-os/corebox/pkg/node/nodedconf/render"
 )
 
 // The limits of what one rendering reads.

@@ -21,9 +21,9 @@ import (
 	"github.com/corebox-os/corebox/pkg/base/atomicfile"
 	"github.com/corebox-os/corebox/pkg/base/owner"
 	"github.com/corebox-os/corebox/pkg/cluster/discovery/internal/probe"
-	"github.com/corebox-os/corebox/pkg/model/nodedconf"
 	"github.com/corebox-os/corebox/pkg/model/project"
-	"github.com/corebox-os/corebox/pkg/model/render"
+	"github.com/corebox-os/corebox/pkg/node/nodedconf"
+	"github.com/corebox-os/corebox/pkg/node/nodedconf/render"
 )
 
 const (
