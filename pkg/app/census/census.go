@@ -21,6 +21,7 @@ import (
 
 	"github.com/corebox-os/corebox/pkg/box/entrance"
 	"github.com/corebox-os/corebox/pkg/box/hostpath"
+	"github.com/corebox-os/corebox/pkg/box/projectdir"
 	"github.com/corebox-os/corebox/pkg/model/condition"
 	"github.com/corebox-os/corebox/pkg/model/project"
 )
@@ -38,7 +39,7 @@ type Census struct {
 func (c *Census) Wants() (wants []condition.Want, failures map[string]error) {
 	parts, failures := map[string]project.Service{}, map[string]error{}
 	mounts := NewMounts()
-	for _, l := range project.Locals(c.Root) {
+	for _, l := range projectdir.Locals(c.Root) {
 		a, err := l.Assignment()
 		if err != nil {
 			failures[l.Group] = err
@@ -68,11 +69,11 @@ type Mounts func() (hostpath.Points, error)
 func NewMounts() Mounts { return sync.OnceValues(hostpath.MountPoints) }
 
 // WantOf returns what a node should do about a service now.
-func WantOf(l project.Local, s project.Service, mounts Mounts) condition.Want {
+func WantOf(l projectdir.Local, s project.Service, mounts Mounts) condition.Want {
 	w := condition.Want{Group: l.Group, Service: s.Name, Scale: s.Scale(), Networks: s.JoinedNetworks(), Once: s.Once, MayEnd: s.Completes}
 	if s.Lock != nil {
 		w.Lock = s.Lock.Name
-		w.LockedSince = s.Lock.HeldSince(l.Root)
+		w.LockedSince = projectdir.HeldSince(l.Root, s.Lock.Name)
 		w.StandsBy = w.LockedSince.IsZero()
 	}
 	w.IsHeld, w.IsStopped = l.Hold().Has(s.Name), s.IsStopped()
@@ -153,7 +154,7 @@ func (c *Census) NoteCompletions(wants []condition.Want, facts condition.Facts) 
 				err = errors.Join(err, c.NoteStop(one.Config.Labels, false))
 			}
 			// The hold is read AFTER the facts: a service that it has stopped has not completed.
-			if w.MayEnd && !(project.Local{Root: c.Root, Group: w.Group}).Hold().Has(w.Service) {
+			if w.MayEnd && !(projectdir.Local{Root: c.Root, Group: w.Group}).Hold().Has(w.Service) {
 				err = errors.Join(err, mark(completedMark(c.Root, w), w.HasDoneItsWork(one)))
 			}
 		}
@@ -164,7 +165,7 @@ func (c *Census) NoteCompletions(wants []condition.Want, facts condition.Facts) 
 // NoteStop remembers whether somebody has stopped the container that has these labels. The engine
 // says that only in an event, and a prune may remove the container.
 func (c *Census) NoteStop(labels map[string]string, stopped bool) error {
-	isHeld := stopped && project.Local{Root: c.Root, Group: labels[project.GroupLabel]}.Hold().Has(labels[condition.ServiceLabel])
+	isHeld := stopped && projectdir.Local{Root: c.Root, Group: labels[project.GroupLabel]}.Hold().Has(labels[condition.ServiceLabel])
 	if labels[condition.OneOffLabel] == "True" || isHeld {
 		return nil
 	}

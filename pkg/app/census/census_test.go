@@ -8,13 +8,14 @@ import (
 	"github.com/moby/moby/api/types/container"
 	"github.com/stretchr/testify/require"
 
+	"github.com/corebox-os/corebox/pkg/box/projectdir"
 	"github.com/corebox-os/corebox/pkg/model/condition"
 	"github.com/corebox-os/corebox/pkg/model/lockfile"
 	"github.com/corebox-os/corebox/pkg/model/project"
 )
 
 func TestOnlyAnExitSinceTheNodeGotTheLockIsFinal(t *testing.T) {
-	node := project.Local{Root: t.TempDir(), Group: "shop"}
+	node := projectdir.Local{Root: t.TempDir(), Group: "shop"}
 	worker := project.Service{Name: "worker", Lock: &project.Lock{Name: "shop-worker"}}
 	exitedAt := func(when time.Time) []condition.Finding {
 		return WantOf(node, worker, NewMounts()).Compare(condition.Facts{Containers: []container.InspectResponse{{

@@ -8,6 +8,7 @@ import (
 	"github.com/moby/moby/api/types/container"
 	"github.com/stretchr/testify/require"
 
+	"github.com/corebox-os/corebox/pkg/box/projectdir"
 	"github.com/corebox-os/corebox/pkg/model/project"
 )
 
@@ -17,7 +18,7 @@ func TestWhichServiceMayExitWithoutSayingSo(t *testing.T) {
 		require.NoError(t, json.Unmarshal([]byte(definition), &s.Definition))
 		began := time.Unix(1e9, 0)
 		state := &container.State{Status: container.StateExited, ExitCode: code, StartedAt: began.Format(time.RFC3339), FinishedAt: began.Add(after).Format(time.RFC3339)}
-		return WantOf(project.Local{Root: t.TempDir()}, s, NewMounts()).HasDoneItsWork(container.InspectResponse{State: state, Config: &container.Config{}})
+		return WantOf(projectdir.Local{Root: t.TempDir()}, s, NewMounts()).HasDoneItsWork(container.InspectResponse{State: state, Config: &container.Config{}})
 	}
 	require.True(t, mayExit(`{}`, 0, time.Minute))
 	require.False(t, mayExit(`{}`, 1, time.Minute))

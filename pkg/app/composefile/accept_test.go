@@ -12,6 +12,7 @@ import (
 	"github.com/corebox-os/corebox/pkg/app/reconcile/engine"
 	"github.com/corebox-os/corebox/pkg/app/reconcile/observe"
 	"github.com/corebox-os/corebox/pkg/app/reconcile/spec"
+	"github.com/corebox-os/corebox/pkg/box/projectdir"
 	"github.com/corebox-os/corebox/pkg/model/project"
 	"github.com/corebox-os/corebox/pkg/testbed/projecttest"
 )
@@ -22,7 +23,7 @@ func accept(t *testing.T, r *reader) error {
 	if err != nil {
 		return err
 	}
-	l := project.Local{Root: t.TempDir(), Group: r.request.Group}
+	l := projectdir.Local{Root: t.TempDir(), Group: r.request.Group}
 	require.NoError(t, os.MkdirAll(l.PartPath(""), 0o700))
 	var a project.Assignment
 	for i, s := range loaded.Services {

@@ -23,8 +23,10 @@ import (
 	"github.com/corebox-os/corebox/pkg/app/composefile"
 	"github.com/corebox-os/corebox/pkg/app/console/backend"
 	"github.com/corebox-os/corebox/pkg/app/reconcile/observe"
+	"github.com/corebox-os/corebox/pkg/box/projectdir"
 	"github.com/corebox-os/corebox/pkg/cluster/local"
 	"github.com/corebox-os/corebox/pkg/model/project"
+	"github.com/corebox-os/corebox/pkg/node/helpercall"
 )
 
 // briefGCPercent is for the verbs of a deploy, which keep a few MiB and make much garbage.
@@ -32,7 +34,7 @@ const briefGCPercent = 300
 
 // IsCall reports whether box has the arguments that nodectl and the node's units call Command with.
 func IsCall(args []string) bool {
-	helper := project.HelperArgs()
+	helper := helpercall.HelperArgs()
 	return len(args) > len(helper) && slices.Equal(args[:len(helper)], helper)
 }
 
@@ -68,7 +70,7 @@ func Command(docker command.Cli) *cobra.Command {
 	return group
 }
 
-// load is the other side of project.Load.
+// load is the other side of helpercall.Load.
 func load(ctx context.Context, docker command.Cli) error {
 	var request project.LoadRequest
 	if err := json.NewDecoder(os.Stdin).Decode(&request); err != nil {
@@ -103,7 +105,7 @@ func createOneOff(ctx context.Context, node node) error {
 	return json.NewEncoder(os.Stdout).Encode(node.oneOff(ctx, o))
 }
 
-// restart decodes the request of project.Restart.Run, and encodes its result.
+// restart decodes the request of helpercall.RunRestart, and encodes its result.
 func restart(ctx context.Context, node node) error {
 	var r project.Restart
 	if err := json.NewDecoder(os.Stdin).Decode(&r); err != nil {
@@ -111,12 +113,12 @@ func restart(ctx context.Context, node node) error {
 	}
 	var v project.Verdict
 	if err := node.restart(ctx, r); err != nil {
-		v.Problem = observe.Redact(project.Local{Root: node.root, Group: r.Group}, err.Error())
+		v.Problem = observe.Redact(projectdir.Local{Root: node.root, Group: r.Group}, err.Error())
 	}
 	return json.NewEncoder(os.Stdout).Encode(v)
 }
 
-// foresee is the other side of project.Foresee.
+// foresee is the other side of helpercall.Foresee.
 func foresee(ctx context.Context, node node) error {
 	debug.SetGCPercent(briefGCPercent)
 	var outline project.Outline

@@ -14,6 +14,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/corebox-os/corebox/pkg/app/client/facts"
+	"github.com/corebox-os/corebox/pkg/box/projectdir"
 	"github.com/corebox-os/corebox/pkg/cluster/local"
 	"github.com/corebox-os/corebox/pkg/model/layout"
 	"github.com/corebox-os/corebox/pkg/model/project"
@@ -339,7 +340,7 @@ func TestACheckSparesTheDiskAndAProbeHasItsOwnLocks(t *testing.T) {
 	n.pushPrograms("restic:1", "cp "+v.restic+" .; install ../wrapper bin/restic", "", "/usr/bin/env")
 	set := n.deploy("shop", "services: {db: {<<: *app, volumes: [/data], x-corebox: {backup: {"+v.settings("db")+", live: true, trial: off}}}}")
 	n.says(set + "; " + backUp + "; " + set)
-	noted := "cat " + project.Local{Root: string(n.Root), Group: "shop"}.Path("restic")
+	noted := "cat " + projectdir.Local{Root: string(n.Root), Group: "shop"}.Path("restic")
 	n.says(noted+"/check.args", "--no-cache")
 	require.NotEqual(t, n.sh(noted+"/backup.host"), n.sh(noted+"/cat.host"))
 }

@@ -14,10 +14,11 @@ import (
 
 	"github.com/corebox-os/corebox/pkg/app/composefile"
 	"github.com/corebox-os/corebox/pkg/model/project"
+	"github.com/corebox-os/corebox/pkg/node/helpercall"
 )
 
 // Link lets `nodectl group set` read Compose files in this process.
-func Link() { project.SetLoader(load) }
+func Link() { helpercall.SetLoader(load) }
 
 // load finds the engine as docker does: by DOCKER_HOST, the current context, or this system's default.
 func load(ctx context.Context, request project.LoadRequest, spool *os.File, log io.Writer) (project.Loaded, error) {

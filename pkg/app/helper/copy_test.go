@@ -10,6 +10,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/corebox-os/corebox/pkg/box/projectdir"
 	"github.com/corebox-os/corebox/pkg/model/project"
 )
 
@@ -98,7 +99,7 @@ func TestAnUploadWaitsForAMove(t *testing.T) {
 	n1.sh("echo one >a; mkfifo release")
 
 	t.Log("it waits for the lock of moves, backups and restores, and Ctrl-C then copies nothing")
-	local := project.Local{Root: string(n1.Root), Group: "shop"}
+	local := projectdir.Local{Root: string(n1.Root), Group: "shop"}
 	holder, said := n1.begin("flock " + local.Path(project.DataLock) + " sh -c 'echo locked; cat release'")
 	awaitLine(t, said, "locked")
 	upload, said := n1.begin("exec " + cp + "a web:/data")

@@ -19,6 +19,7 @@ import (
 	"github.com/corebox-os/corebox/pkg/app/backup/writers"
 	"github.com/corebox-os/corebox/pkg/app/console/backend"
 	"github.com/corebox-os/corebox/pkg/app/oldsite"
+	"github.com/corebox-os/corebox/pkg/box/projectdir"
 	"github.com/corebox-os/corebox/pkg/model/project"
 )
 
@@ -37,7 +38,7 @@ func addDataVerbs(add func(string, cobra.PositionalArgs, func(context.Context, [
 	})
 	add(writers.Verb, cobra.MinimumNArgs(2), func(ctx context.Context, args []string) error {
 		group, paths := args[0], args[1:]
-		observer := writers.Observer{Local: project.Local{Root: node.Root, Group: group}}
+		observer := writers.Observer{Local: projectdir.Local{Root: node.Root, Group: group}}
 		return observer.Serve(paths, writers.Classifier(ctx, node.Docker.Client(), group), func() { _, _ = os.Stdout.WriteString("\n") }) // its caller may have gone
 	})
 	add(oldsite.SourceVerb, cobra.MinimumNArgs(1), func(ctx context.Context, paths []string) error {

@@ -16,6 +16,7 @@ import (
 	"github.com/corebox-os/corebox/pkg/app/reconcile/observe"
 	"github.com/corebox-os/corebox/pkg/app/reconcile/spec"
 	"github.com/corebox-os/corebox/pkg/app/reconcile/state"
+	"github.com/corebox-os/corebox/pkg/box/projectdir"
 	"github.com/corebox-os/corebox/pkg/model/advice"
 	"github.com/corebox-os/corebox/pkg/model/project"
 )
@@ -23,7 +24,7 @@ import (
 // An indexer is the execute.Indexer of a project. It keeps its state in project.Indexes, which noded reports.
 type indexer struct {
 	boxd  client.APIClient
-	local project.Local
+	local projectdir.Local
 }
 
 func (x indexer) Expect(ctx context.Context, c *state.Container, hasChanged bool) error {

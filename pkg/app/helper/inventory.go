@@ -12,7 +12,7 @@ import (
 	"github.com/corebox-os/corebox/pkg/model/project"
 )
 
-// takeInventory is the other side of project.Inventory.
+// takeInventory is the other side of helpercall.Inventory.
 func (n node) takeInventory(ctx context.Context, _ []string) error {
 	var request project.InventoryRequest
 	if err := json.NewDecoder(os.Stdin).Decode(&request); err != nil {

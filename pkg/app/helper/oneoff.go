@@ -15,13 +15,14 @@ import (
 	"github.com/corebox-os/corebox/pkg/app/reconcile/observe"
 	"github.com/corebox-os/corebox/pkg/app/reconcile/spec"
 	"github.com/corebox-os/corebox/pkg/box/entrance"
+	"github.com/corebox-os/corebox/pkg/box/projectdir"
 	"github.com/corebox-os/corebox/pkg/model/project"
 	discovery "github.com/corebox-os/corebox/pkg/model/service"
 )
 
 // oneOff is `docker compose run --rm --no-deps`, but for the start. It waits for a turn of the group to end.
 func (n node) oneOff(ctx context.Context, o backend.OneOff) project.Verdict {
-	l := project.Local{Root: n.root, Group: o.Group}
+	l := projectdir.Local{Root: n.root, Group: o.Group}
 	if err := n.createOneOff(ctx, o); err != nil {
 		return project.Verdict{Problem: observe.Redact(l, err.Error())}
 	}

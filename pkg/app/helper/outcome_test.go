@@ -12,12 +12,12 @@ import (
 	"github.com/corebox-os/corebox/pkg/app/reconcile/engine"
 	"github.com/corebox-os/corebox/pkg/app/reconcile/state"
 	"github.com/corebox-os/corebox/pkg/box/entrance"
-	"github.com/corebox-os/corebox/pkg/model/project"
+	"github.com/corebox-os/corebox/pkg/box/projectdir"
 )
 
 func TestAWayBackThatEndsLateLeavesItsSentence(t *testing.T) {
 	e := &engine.Engine{}
-	e.Local = project.Local{Root: t.TempDir(), Group: "shop"}
+	e.Local = projectdir.Local{Root: t.TempDir(), Group: "shop"}
 	require.NoError(t, os.MkdirAll(e.Local.Path(), 0o700))
 	end := func(from state.TransactionStep, way state.WayBack) string {
 		record, err := e.Load()

@@ -9,6 +9,7 @@ import (
 
 	"github.com/corebox-os/corebox/pkg/app/reconcile/engine"
 	"github.com/corebox-os/corebox/pkg/app/reconcile/state"
+	"github.com/corebox-os/corebox/pkg/box/projectdir"
 	"github.com/corebox-os/corebox/pkg/model/project"
 	"github.com/corebox-os/corebox/pkg/testbed/fsynctest"
 )
@@ -90,7 +91,7 @@ func TestASwapIsFinishedAfterAFallback(t *testing.T) {
 
 	// A power cut has left a swap in the journal.
 	host := new(engine.Engine)
-	host.Local = project.Local{Root: string(n.Root), Group: "shop"}
+	host.Local = projectdir.Local{Root: string(n.Root), Group: "shop"}
 	awaitJournal := func() { n.await("<nil>", "test ! -e "+host.Local.Path(project.JournalFile)) }
 	awaitJournal()
 	n.sh("rm -rf " + disk + "/*")

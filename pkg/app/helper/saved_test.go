@@ -18,6 +18,7 @@ import (
 	"github.com/corebox-os/corebox/pkg/app/backup/transfer"
 	"github.com/corebox-os/corebox/pkg/model/layout"
 	"github.com/corebox-os/corebox/pkg/model/project"
+	"github.com/corebox-os/corebox/pkg/node/helpercall"
 	"github.com/corebox-os/corebox/pkg/testbed/clustertest"
 )
 
@@ -115,7 +116,7 @@ func TestTheClusterSavesItself(t *testing.T) {
 
 // transfer makes one request of the node's helper process.
 func (n *node) transfer(request transfer.Request) error {
-	helper := n.Command(slices.Concat([]string{"box"}, project.HelperArgs(), []string{project.TransferVerb, project.ProxyGroup})...)
+	helper := n.Command(slices.Concat([]string{"box"}, helpercall.HelperArgs(), []string{project.TransferVerb, project.ProxyGroup})...)
 	out, err := helper.StdoutPipe()
 	require.NoError(n.t, err)
 	in, err := helper.StdinPipe()

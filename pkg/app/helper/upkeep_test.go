@@ -13,6 +13,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/corebox-os/corebox/pkg/app/runs"
+	"github.com/corebox-os/corebox/pkg/box/projectdir"
 	"github.com/corebox-os/corebox/pkg/model/layout"
 	"github.com/corebox-os/corebox/pkg/model/project"
 )
@@ -37,7 +38,7 @@ func (n *node) runScheduledAfter(passed time.Duration, services ...string) {
 		n.WriteFile("/"+name+".json", string(value))
 		script += fmt.Sprintf("%sput %sshop.%s/%s/last <%[3]s.json; ", n.kvctl(), layout.Runs, name, n.Name)
 	}
-	lock := project.Local{Root: string(n.Root), Group: "shop"}.Path("schedule.lock") // or noded might start with the first service alone
+	lock := projectdir.Local{Root: string(n.Root), Group: "shop"}.Path("schedule.lock") // or noded might start with the first service alone
 	n.t.Log(n.sh("flock " + lock + " sh -ec '" + script + "'; box group compose " + project.InheritedVerb + " -- shop 2>&1"))
 }
 
@@ -52,7 +53,7 @@ func TestHowOftenABackupStartsRestic(t *testing.T) {
 	n.inside("db", "head -c 600000 /dev/urandom >/data/rows")
 	n.inside("web", "echo page >/data/index")
 	n.says(v.setting() + "--yes --schedule daily --keep last=1")
-	log := project.Local{Root: string(n.Root), Group: "shop"}.Path("restic", "starts")
+	log := projectdir.Local{Root: string(n.Root), Group: "shop"}.Path("restic", "starts")
 	starts := func() string { // the listings of the files and of the snapshots run at once
 		verbs := strings.Fields(n.sh("cat " + log + "; rm " + log))
 		if at := slices.Index(verbs, "files"); at >= 0 {

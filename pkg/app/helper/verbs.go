@@ -24,6 +24,7 @@ import (
 	"github.com/corebox-os/corebox/pkg/app/reconcile/spec"
 	"github.com/corebox-os/corebox/pkg/app/reconcile/state"
 	"github.com/corebox-os/corebox/pkg/box/entrance"
+	"github.com/corebox-os/corebox/pkg/box/projectdir"
 	"github.com/corebox-os/corebox/pkg/model/condition"
 	"github.com/corebox-os/corebox/pkg/model/project"
 )
@@ -38,10 +39,10 @@ type node struct {
 }
 
 func (n node) engine(group string) *engine.Engine {
-	return engine.New(n.docker, project.Local{Root: n.root, Group: group})
+	return engine.New(n.docker, projectdir.Local{Root: n.root, Group: group})
 }
 
-// run is the other side of project.Run.
+// run is the other side of helpercall.Run.
 func (n node) run(ctx context.Context, verb project.Verb, groups []string) (all project.Verdict) {
 	for _, group := range groups {
 		e := n.engine(group)
@@ -80,7 +81,7 @@ func (n node) run(ctx context.Context, verb project.Verb, groups []string) (all 
 
 // boot starts all projects. A project that waits or fails does not hold up the others.
 func (n node) boot(ctx context.Context) error {
-	locals := project.Locals(n.root)
+	locals := projectdir.Locals(n.root)
 	failures := make([]error, len(locals))
 	var running sync.WaitGroup
 	for i, l := range locals {
@@ -99,7 +100,7 @@ func (n node) boot(ctx context.Context) error {
 }
 
 // isGone reports whether a project was taken down, so that to connect would start boxd for nothing.
-func isGone(l project.Local, a project.Assignment) bool {
+func isGone(l projectdir.Local, a project.Assignment) bool {
 	return len(a.Services) == 0 && !observe.Exists(l.Path(spec.ComposeFile))
 }
 
@@ -298,7 +299,7 @@ func (n node) repair(ctx context.Context, e *engine.Engine) (v project.Verdict, 
 	v.Locks = map[string]bool{}
 	for _, s := range request.Services {
 		if s.Lock != nil { // a standby is judged as fine, so the node must have had the lock before that, and have it still
-			v.Locks[s.Lock.Name] = !judged.Wants[s.Name].StandsBy && s.Lock.Holds(e.Local.Root)
+			v.Locks[s.Lock.Name] = !judged.Wants[s.Name].StandsBy && projectdir.HoldsLock(e.Local.Root, s.Lock.Name)
 		}
 	}
 	return v, nil
@@ -322,7 +323,7 @@ func reportCrashes(ctx context.Context, e *engine.Engine, request spec.Request) 
 	return notes
 }
 
-// restart is the other side of project.Restart.Run.
+// restart is the other side of helpercall.RunRestart.
 func (n node) restart(ctx context.Context, r project.Restart) error {
 	e := n.engine(r.Group)
 	patient, cancel := context.WithTimeout(ctx, r.Patience)
@@ -344,7 +345,7 @@ func (n node) restart(ctx context.Context, r project.Restart) error {
 
 // preview returns the plan of the turn that an outline would lead to. It changes nothing.
 func (n node) preview(ctx context.Context, o project.Outline) (lines []project.Problem, err error) {
-	observer := observe.Observer{Local: project.Local{Root: n.root, Group: o.Group}}
+	observer := observe.Observer{Local: projectdir.Local{Root: n.root, Group: o.Group}}
 	if o.Output {
 		return lastOutput(observer.Local, o.Document)
 	}
@@ -392,7 +393,7 @@ func redacted(redact func(string) string, line project.Problem) project.Problem 
 	return line
 }
 
-func lastOutput(l project.Local, document string) (lines []project.Problem, err error) {
+func lastOutput(l projectdir.Local, document string) (lines []project.Problem, err error) {
 	record, err := state.Load(l)
 	if err != nil || record.Trial.Document != document {
 		return nil, err

@@ -14,7 +14,7 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/corebox-os/corebox/pkg/model/project"
+	"github.com/corebox-os/corebox/pkg/node/helpercall"
 )
 
 // The old host reads its data with a node's program, in a temporary container that has the data mounted read-only and
@@ -103,7 +103,7 @@ func (s *Site) sourceArgs(m Match) []string {
 		paths = append(paths, paths[at]+strings.TrimPrefix(use.location(), m.Copies[at].location()))
 	}
 	at := slices.IndexFunc(s.Containers, func(c Container) bool { return !c.Image.IsGone }) // any image will do
-	return slices.Concat(options, []string{s.Containers[max(at, 0)].Image.ID}, project.HelperArgs(), []string{SourceVerb}, paths)
+	return slices.Concat(options, []string{s.Containers[max(at, 0)].Image.ID}, helpercall.HelperArgs(), []string{SourceVerb}, paths)
 }
 
 type source struct{ *Script }

@@ -9,6 +9,7 @@ import (
 
 	clientv3 "go.etcd.io/etcd/client/v3"
 
+	"github.com/corebox-os/corebox/pkg/box/projectdir"
 	"github.com/corebox-os/corebox/pkg/model/finding"
 	"github.com/corebox-os/corebox/pkg/model/project"
 )
@@ -147,14 +148,14 @@ func (m *Monitor) assigned(ctx context.Context) map[Task]project.Tasks {
 		maps.Copy(all, a.tasks)
 	}
 	maps.DeleteFunc(all, func(_ Task, t project.Tasks) bool {
-		return t.Job != nil && !project.Lock{Name: t.Job.Lock}.Holds(m.Root)
+		return t.Job != nil && !projectdir.HoldsLock(m.Root, t.Job.Lock)
 	})
 	return all
 }
 
 func (m *Monitor) readGroups() {
 	groups := map[string]assigned{}
-	for _, l := range project.Locals(m.Root) {
+	for _, l := range projectdir.Locals(m.Root) {
 		a, _ := l.Assignment() // package census reports what is damaged
 		key := fmt.Sprint(m.revision)
 		for _, s := range a.Services {

@@ -13,6 +13,7 @@ import (
 	"go.etcd.io/etcd/api/v3/mvccpb"
 	clientv3 "go.etcd.io/etcd/client/v3"
 
+	"github.com/corebox-os/corebox/pkg/box/projectdir"
 	"github.com/corebox-os/corebox/pkg/model/finding"
 	"github.com/corebox-os/corebox/pkg/model/layout"
 	"github.com/corebox-os/corebox/pkg/model/project"
@@ -35,7 +36,7 @@ func (s hourlyStore) Get(_ context.Context, key string, _ ...clientv3.OpOption) 
 
 // newShop returns the root of a node with the services web and db, which has some options for its backups.
 func newShop(t *testing.T, options project.BackupOptions) string {
-	l := project.Local{Root: t.TempDir(), Group: "shop"}
+	l := projectdir.Local{Root: t.TempDir(), Group: "shop"}
 	write := func(file string, content []byte) {
 		require.NoError(t, os.MkdirAll(filepath.Dir(file), 0o700))
 		require.NoError(t, os.WriteFile(file, content, 0o600))

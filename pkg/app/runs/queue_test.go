@@ -15,6 +15,7 @@ import (
 	"go.etcd.io/etcd/api/v3/mvccpb"
 	clientv3 "go.etcd.io/etcd/client/v3"
 
+	"github.com/corebox-os/corebox/pkg/box/projectdir"
 	"github.com/corebox-os/corebox/pkg/model/finding"
 	"github.com/corebox-os/corebox/pkg/model/layout"
 	"github.com/corebox-os/corebox/pkg/model/project"
@@ -46,7 +47,7 @@ func newBusyNode(t *testing.T, count int, duration func(string) time.Duration) *
 	db, err := json.Marshal(project.Service{Name: "db", Data: []string{"/srv/db"}, Definition: project.NewDefinition(map[string]json.RawMessage{"volumes": volumes})})
 	require.NoError(t, err)
 	for i := range count {
-		l := project.Local{Root: n.root, Group: fmt.Sprintf("app%02d", i)}
+		l := projectdir.Local{Root: n.root, Group: fmt.Sprintf("app%02d", i)}
 		assignment := filepath.Join(l.Root, project.AssignmentPath(l.Group))
 		for file, content := range map[string][]byte{l.PartPath("db"): project.Pack(db), assignment: []byte(`{"services": [{"name": "db", "part": "db"}]}`)} {
 			require.NoError(t, os.MkdirAll(filepath.Dir(file), 0o700))

@@ -13,7 +13,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/corebox-os/corebox/pkg/model/project"
+	"github.com/corebox-os/corebox/pkg/box/projectdir"
 )
 
 const stamp = "2027-01-02T03:04:05.000000000Z "
@@ -86,7 +86,7 @@ func containerOf(i, lines int) Removed {
 	return Removed{ID: strconv.Itoa(i), Number: "1", Created: time.Unix(int64(i), 0).UTC(), Lines: numbered(lines)}
 }
 
-func idsOf(l project.Local) (ids []string) {
+func idsOf(l projectdir.Local) (ids []string) {
 	for _, c := range Load(l, "db") {
 		ids = append(ids, c.ID)
 	}
@@ -96,7 +96,7 @@ func idsOf(l project.Local) (ids []string) {
 func TestManyDeploysKeepTheFirstAndTheLastLogsWithinTheLimit(t *testing.T) {
 	const longest = (headBytes+tailBytes)/64 + 1
 	for lines, deploys := range map[int]int{1: 300, longest: 10} {
-		l := project.Local{Root: t.TempDir(), Group: "shop"}
+		l := projectdir.Local{Root: t.TempDir(), Group: "shop"}
 		for i := 1; i <= deploys; i++ {
 			require.NoError(t, Store(l, "db", containerOf(i, lines)))
 		}
@@ -112,7 +112,7 @@ func TestManyDeploysKeepTheFirstAndTheLastLogsWithinTheLimit(t *testing.T) {
 }
 
 func TestAContainerThatHasServedForLongCountsAsRecent(t *testing.T) {
-	l := project.Local{Root: t.TempDir(), Group: "shop"}
+	l := projectdir.Local{Root: t.TempDir(), Group: "shop"}
 	for _, i := range []int{1, 2, 4, 5, 3} {
 		files, err := list(l.Path("logs.db"))
 		require.NoError(t, err)
@@ -125,7 +125,7 @@ func TestAContainerThatHasServedForLongCountsAsRecent(t *testing.T) {
 }
 
 func TestAContainerIsStoredOnceAndPrivately(t *testing.T) {
-	l := project.Local{Root: t.TempDir(), Group: "shop"}
+	l := projectdir.Local{Root: t.TempDir(), Group: "shop"}
 	require.NoError(t, Store(l, "db", containerOf(1, 0)))
 	require.Empty(t, Services(l))
 	require.NoError(t, Store(l, "db", containerOf(1, 1)))

@@ -13,7 +13,7 @@ import (
 	"time"
 
 	"github.com/corebox-os/corebox/pkg/base/atomicfile"
-	"github.com/corebox-os/corebox/pkg/model/project"
+	"github.com/corebox-os/corebox/pkg/box/projectdir"
 )
 
 // A service's directory has a file for each container. Its name sorts by the container's creation. Its first line
@@ -40,7 +40,7 @@ type Removed struct {
 }
 
 // Store replaces what it has of the same container, and then deletes what exceeds the service's limit.
-func Store(l project.Local, service string, c Removed) error {
+func Store(l projectdir.Local, service string, c Removed) error {
 	if len(c.Lines) == 0 {
 		return nil
 	}
@@ -115,7 +115,7 @@ func list(dir string) (files []fs.FileInfo, err error) {
 
 // Load returns a service's containers in the order of their creation. It leaves out what is damaged,
 // which must not withhold the other logs.
-func Load(l project.Local, service string) (all []Removed) {
+func Load(l projectdir.Local, service string) (all []Removed) {
 	files, _ := list(l.Path(dirPrefix + service))
 	for _, f := range slices.DeleteFunc(files, isUnfinished) {
 		text, _ := os.ReadFile(l.Path(dirPrefix+service, f.Name()))
@@ -129,7 +129,7 @@ func Load(l project.Local, service string) (all []Removed) {
 }
 
 // Services returns the services that have stored logs, the service with the newest log first.
-func Services(l project.Local) (names []string) {
+func Services(l projectdir.Local) (names []string) {
 	files, _ := list(l.Path()) // as in Load
 	slices.SortFunc(files, newestFirst)
 	for _, f := range files {
@@ -141,7 +141,7 @@ func Services(l project.Local) (names []string) {
 }
 
 // Delete deletes the stored logs of a service.
-func Delete(l project.Local, service string) error {
+func Delete(l projectdir.Local, service string) error {
 	if err := os.RemoveAll(l.Path(dirPrefix + service)); err != nil {
 		return fmt.Errorf("cannot delete the logs of service %s: %w", service, err)
 	}

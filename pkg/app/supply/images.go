@@ -24,6 +24,7 @@ import (
 
 	"github.com/corebox-os/corebox/pkg/app/store/blobstore"
 	"github.com/corebox-os/corebox/pkg/base/clock"
+	"github.com/corebox-os/corebox/pkg/box/projectdir"
 	"github.com/corebox-os/corebox/pkg/cluster/boxconn"
 	"github.com/corebox-os/corebox/pkg/cluster/local"
 	"github.com/corebox-os/corebox/pkg/model/project"
@@ -50,7 +51,7 @@ func (f *Fetcher) PrepareEngine(ctx context.Context, services []project.Service)
 }
 
 // RestoreImages gets the images of the assigned services. An image that fails does not hold up the others.
-func RestoreImages(ctx context.Context, l project.Local) error {
+func RestoreImages(ctx context.Context, l projectdir.Local) error {
 	a, err := l.Assignment()
 	if err != nil || len(a.Services) == 0 {
 		return err

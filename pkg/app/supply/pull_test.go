@@ -17,6 +17,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/corebox-os/corebox/pkg/app/backup/savedcluster"
+	"github.com/corebox-os/corebox/pkg/box/projectdir"
 	"github.com/corebox-os/corebox/pkg/model/project"
 )
 
@@ -70,7 +71,7 @@ func TestAnImageThatCannotBePulledComesFromTheBackups(t *testing.T) {
 		}))
 		boxd, err := client.New(client.WithHost("tcp://"+engine.Listener.Addr().String()), client.WithAPIVersion("1.44"))
 		require.NoError(t, err)
-		f := &Fetcher{Local: project.Local{Root: t.TempDir(), Group: "shop"}, depots: replicas}
+		f := &Fetcher{Local: projectdir.Local{Root: t.TempDir(), Group: "shop"}, depots: replicas}
 		err = f.getImage(t.Context(), boxd, image, "")
 		engine.Close()
 		require.Equal(t, c.isLoaded, isLoaded, title)

@@ -14,18 +14,19 @@ import (
 
 	"github.com/corebox-os/corebox/pkg/app/store/blobstore"
 	"github.com/corebox-os/corebox/pkg/app/store/records"
+	"github.com/corebox-os/corebox/pkg/box/projectdir"
 	"github.com/corebox-os/corebox/pkg/cluster/local"
 	"github.com/corebox-os/corebox/pkg/model/project"
 )
 
 // A Fetcher gets things for one group, from the replicas and from registries.
 type Fetcher struct {
-	project.Local
+	projectdir.Local
 	depots blobstore.Replicas
 }
 
 // NewFetcher returns a Fetcher that has the node's own credentials.
-func NewFetcher(l project.Local) (*Fetcher, error) {
+func NewFetcher(l projectdir.Local) (*Fetcher, error) {
 	depots, err := blobstore.ReplicasOf(local.Root(l.Root), local.NodeFile)
 	if err != nil {
 		return nil, err
@@ -36,7 +37,7 @@ func NewFetcher(l project.Local) (*Fetcher, error) {
 // GetImages prepares the node for services that no revision has given it yet. It replaces each
 // that has an archive with one that has its files.
 func GetImages(ctx context.Context, root local.Root, group string, services []project.Service) error {
-	f, err := NewFetcher(project.Local{Root: string(root), Group: group})
+	f, err := NewFetcher(projectdir.Local{Root: string(root), Group: group})
 	if err != nil {
 		return err
 	}
@@ -58,7 +59,7 @@ func GetRepository(ctx context.Context, root local.Root, group, part string) (s 
 	if !records.IsHex(part, 32) {
 		return s, errors.New("the ID of the service's definition is invalid")
 	}
-	f, err := NewFetcher(project.Local{Root: string(root), Group: group})
+	f, err := NewFetcher(projectdir.Local{Root: string(root), Group: group})
 	if err != nil {
 		return s, err
 	}

@@ -8,6 +8,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/corebox-os/corebox/pkg/box/projectdir"
 	"github.com/corebox-os/corebox/pkg/model/project"
 )
 
@@ -35,7 +36,7 @@ func TestTheFormat(t *testing.T) {
 	require.NoError(t, err)
 	require.Equal(t, text, string(written))
 
-	l := project.Local{Root: t.TempDir(), Group: "shop"}
+	l := projectdir.Local{Root: t.TempDir(), Group: "shop"}
 	write(t, l.Root, "/var/lib/corebox/compose/shop/places.db", `{"record":`+text+`,"disks":{"/var/mnt/data/db":"/var/mnt/data"},"later":1}`)
 	write(t, l.Root, "/var/lib/corebox/owed.json", `{"shop":{"web":`+text+`}}`)
 	for _, service := range []string{"db", "web"} {
@@ -52,7 +53,7 @@ func write(t *testing.T, root, name, text string) {
 }
 
 func TestTheFileOfRelease080IsARecord(t *testing.T) {
-	l := project.Local{Root: t.TempDir(), Group: "shop"}
+	l := projectdir.Local{Root: t.TempDir(), Group: "shop"}
 	read, err := ReadWithDebt(l, "db")
 	require.NoError(t, err)
 	require.Zero(t, read)

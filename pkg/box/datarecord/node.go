@@ -10,7 +10,7 @@ import (
 	"path/filepath"
 	"slices"
 
-	"github.com/corebox-os/corebox/pkg/model/project"
+	"github.com/corebox-os/corebox/pkg/box/projectdir"
 )
 
 const (
@@ -44,13 +44,13 @@ func ReadDebts(root string) (debts Groups, err error) {
 }
 
 // Read returns what a node's planner has stored of a service, which is the zero value before its first plan.
-func Read(l project.Local, service string) (Service, error) {
+func Read(l projectdir.Local, service string) (Service, error) {
 	file, err := readJSON[File](l.Path(FilePrefix + service))
 	return file.Service(), err
 }
 
 // ReadWithDebt is Read with the debt that the planner has yet to take up. With an error it returns what it could read.
-func ReadWithDebt(l project.Local, service string) (Service, error) {
+func ReadWithDebt(l projectdir.Local, service string) (Service, error) {
 	record, unread := Read(l, service)
 	debts, err := ReadDebts(l.Root)
 	return record.With(debts[l.Group][service]), errors.Join(unread, err)

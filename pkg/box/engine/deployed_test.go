@@ -9,12 +9,13 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/corebox-os/corebox/pkg/box/engine"
+	"github.com/corebox-os/corebox/pkg/box/projectdir"
 	"github.com/corebox-os/corebox/pkg/model/project"
 	"github.com/corebox-os/corebox/pkg/testbed/enginetest"
 )
 
 func TestADeployedVolumeStaysUntilItsGroupIsDeleted(t *testing.T) {
-	shop := project.Local{Root: t.TempDir(), Group: "shop"}
+	shop := projectdir.Local{Root: t.TempDir(), Group: "shop"}
 	t.Setenv("COREBOX_ROOT", shop.Root)
 	d := newDaemon(t, enginetest.Config(t))
 	config := shell("true")

@@ -11,6 +11,7 @@ import (
 
 	"github.com/corebox-os/corebox/pkg/base/clock"
 	"github.com/corebox-os/corebox/pkg/box/entrance"
+	"github.com/corebox-os/corebox/pkg/box/projectdir"
 	group "github.com/corebox-os/corebox/pkg/model/project"
 )
 
@@ -120,7 +121,7 @@ func (e *Engine) check(ctx context.Context, c *Container, command []string) {
 // It returns the first check that passes before a time, or nil. Failures do not count.
 func (e *Engine) probeEarly(ctx context.Context, c *Container, command []string, until time.Time) *container.HealthcheckResult {
 	r := c.Record()
-	application := group.Local{Root: nodeRoot(), Group: r.Config.Labels[group.GroupLabel]}
+	application := projectdir.Local{Root: nodeRoot(), Group: r.Config.Labels[group.GroupLabel]}
 	for c.Health().Status != container.Healthy && entrance.IsClosed(application) {
 		// The pause grows, so that an upgrade does not take the checks for the work of a migration.
 		pause := min(max(time.Since(r.StartedAt)/10, 250*time.Millisecond), checkEarly)

@@ -11,7 +11,7 @@ import (
 	"syscall"
 
 	"github.com/corebox-os/corebox/pkg/base/atomicfile"
-	"github.com/corebox-os/corebox/pkg/model/project"
+	"github.com/corebox-os/corebox/pkg/box/projectdir"
 )
 
 // Route is boxd's path for a POST with the parameter "group". boxd responds AFTER that group's State is in force.
@@ -31,7 +31,7 @@ const (
 )
 
 // Read returns Closed for a file that is damaged or unreadable.
-func Read(l project.Local) State {
+func Read(l projectdir.Local) State {
 	if l.Group == "" {
 		return Open
 	}
@@ -46,10 +46,10 @@ func Read(l project.Local) State {
 }
 
 // IsClosed reports whether new clients are refused.
-func IsClosed(l project.Local) bool { return Read(l) != Open }
+func IsClosed(l projectdir.Local) bool { return Read(l) != Open }
 
 // Write stores a state that survives a power cut. To open needs no free space.
-func Write(l project.Local, s State) error {
+func Write(l projectdir.Local, s State) error {
 	if s != Open {
 		return atomicfile.Write(l.Path(file), []byte(s), 0o644)
 	}
@@ -63,7 +63,7 @@ func Write(l project.Local, s State) error {
 }
 
 // CheckOpen is for a command that could write to an application.
-func CheckOpen(l project.Local) error {
+func CheckOpen(l projectdir.Local) error {
 	if !IsClosed(l) {
 		return nil
 	}
@@ -75,13 +75,13 @@ func CheckOpen(l project.Local) error {
 const haltFile = "halted"
 
 // IsHalted reports whether none of an application's containers may start, because its data may be only partly back.
-func IsHalted(l project.Local) bool {
+func IsHalted(l projectdir.Local) bool {
 	_, err := os.Stat(l.Path(haltFile))
 	return err == nil
 }
 
 // SetHalted survives a power cut.
-func SetHalted(l project.Local, isHalted bool) (err error) {
+func SetHalted(l projectdir.Local, isHalted bool) (err error) {
 	if isHalted {
 		err = os.WriteFile(l.Path(haltFile), nil, 0o644)
 	} else {
@@ -93,6 +93,6 @@ func SetHalted(l project.Local, isHalted bool) (err error) {
 	return atomicfile.SyncDir(l.Path())
 }
 
-func endHalt(l project.Local) error {
+func endHalt(l projectdir.Local) error {
 	return errors.Join(os.RemoveAll(l.Path(haltFile)), SetStuck(l, ""))
 }

@@ -6,11 +6,12 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/corebox-os/corebox/pkg/box/projectdir"
 	"github.com/corebox-os/corebox/pkg/model/project"
 )
 
 func TestAnEntranceIsOpenOnlyWithoutItsFile(t *testing.T) {
-	l := project.Local{Root: t.TempDir(), Group: "shop"}
+	l := projectdir.Local{Root: t.TempDir(), Group: "shop"}
 	require.Equal(t, Open, Read(l))
 	require.NoError(t, os.MkdirAll(l.Path(), 0o755))
 	for _, s := range []State{Draining, Closed, Open, Open, Closed} {
@@ -28,11 +29,11 @@ func TestAnEntranceIsOpenOnlyWithoutItsFile(t *testing.T) {
 }
 
 func TestWhatIsNoGroupHasNoEntrance(t *testing.T) {
-	none := project.Local{Root: t.TempDir()}
+	none := projectdir.Local{Root: t.TempDir()}
 	require.NoError(t, os.MkdirAll(none.Path(), 0o755))
 	require.NoError(t, os.WriteFile(none.Path(file), nil, 0o644))
 	require.Equal(t, Open, Read(none))
-	require.Equal(t, Open, Read(project.Local{Root: none.Root, Group: file}), "its directory is a file")
+	require.Equal(t, Open, Read(projectdir.Local{Root: none.Root, Group: file}), "its directory is a file")
 }
 
 func TestObstacles(t *testing.T) {
@@ -49,7 +50,7 @@ func TestObstacles(t *testing.T) {
 }
 
 func TestTheCauseOfAStuckWayBackEndsWithItsHalt(t *testing.T) {
-	l := project.Local{Root: t.TempDir(), Group: "shop"}
+	l := projectdir.Local{Root: t.TempDir(), Group: "shop"}
 	require.NoError(t, os.MkdirAll(l.Path(), 0o755))
 	for _, end := range []func() error{func() error { return SetHalted(l, false) }, func() error { return Write(l, Open) }} {
 		require.NoError(t, SetHalted(l, true))

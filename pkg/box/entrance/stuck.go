@@ -5,16 +5,17 @@ import (
 	"path/filepath"
 
 	"github.com/corebox-os/corebox/pkg/base/atomicfile"
+	"github.com/corebox-os/corebox/pkg/box/projectdir"
 	"github.com/corebox-os/corebox/pkg/model/project"
 )
 
 // stuckFile is in memory, because the cause may be a full disk.
-func stuckFile(l project.Local) string {
+func stuckFile(l projectdir.Local) string {
 	return filepath.Join(l.Root, project.RunDir, "stuck", l.Group)
 }
 
 // WhyStuck says what keeps the data of a halted application from going back, or returns "".
-func WhyStuck(l project.Local) string {
+func WhyStuck(l projectdir.Local) string {
 	if !IsHalted(l) {
 		return ""
 	}
@@ -23,7 +24,7 @@ func WhyStuck(l project.Local) string {
 }
 
 // SetStuck takes a cause without secrets, or "" when the data is going back again.
-func SetStuck(l project.Local, why string) error {
+func SetStuck(l projectdir.Local, why string) error {
 	if why == "" {
 		return os.RemoveAll(stuckFile(l))
 	}

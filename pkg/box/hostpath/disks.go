@@ -11,7 +11,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/corebox-os/corebox/pkg/box/datarecord"
-	"github.com/corebox-os/corebox/pkg/model/project"
+	"github.com/corebox-os/corebox/pkg/box/projectdir"
 )
 
 // Look returns the file system that a path is on now. The path need not exist, and has no symbolic links.
@@ -38,7 +38,7 @@ func isBlank(name string) bool {
 
 // FindGap returns why a deployed service must not start now. It calls points only if the service has data in a path of the node.
 // A record that cannot be read prevents no start, and the node's planner reports it.
-func FindGap(l project.Local, service string, points func() (Points, error)) (gap datarecord.Gap, err error) {
+func FindGap(l projectdir.Local, service string, points func() (Points, error)) (gap datarecord.Gap, err error) {
 	record, _ := datarecord.ReadWithDebt(l, service)
 	gap = record.Gap(func(path string) datarecord.Disk {
 		var all Points

@@ -19,7 +19,7 @@ import (
 
 	"github.com/corebox-os/corebox/pkg/box/confine"
 	"github.com/corebox-os/corebox/pkg/box/entrance"
-	"github.com/corebox-os/corebox/pkg/model/project"
+	"github.com/corebox-os/corebox/pkg/box/projectdir"
 	"github.com/corebox-os/corebox/pkg/testbed/need"
 )
 
@@ -28,7 +28,7 @@ import (
 type shopfront struct {
 	*testing.T
 	*Networks
-	local           project.Local
+	local           projectdir.Local
 	inside, outside int // network namespaces
 	accepted        chan net.Conn
 	datagrams       net.PacketConn
@@ -44,7 +44,7 @@ func ways() []way {
 func newShopfront(t *testing.T) *shopfront {
 	need.Root(t)
 	runtime.LockOSThread() // never unlocked, so that no other goroutine gets this thread
-	s := &shopfront{T: t, local: project.Local{Root: t.TempDir(), Group: "shop"}, accepted: make(chan net.Conn, 100)}
+	s := &shopfront{T: t, local: projectdir.Local{Root: t.TempDir(), Group: "shop"}, accepted: make(chan net.Conn, 100)}
 	t.Setenv("COREBOX_ROOT", s.local.Root)
 	require.NoError(t, os.MkdirAll(s.local.Path(), 0o755))
 	s.inside, s.outside = newNamespace(t), newNamespace(t)

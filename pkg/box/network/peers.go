@@ -17,7 +17,7 @@ import (
 	"github.com/corebox-os/corebox/pkg/base/atomicfile"
 	"github.com/corebox-os/corebox/pkg/box/confine"
 	"github.com/corebox-os/corebox/pkg/box/entrance"
-	"github.com/corebox-os/corebox/pkg/model/project"
+	"github.com/corebox-os/corebox/pkg/box/projectdir"
 )
 
 // This file collects the servers outside an application that its containers connect to. The kernel's lists end with a
@@ -36,8 +36,8 @@ func newPeers() peers {
 	return peers{connections: map[string]entrance.Connections{}, lastPublishers: map[uint16]string{}}
 }
 
-func localOf(application string) project.Local {
-	return project.Local{Root: nodeRoot(), Group: application}
+func localOf(application string) projectdir.Local {
+	return projectdir.Local{Root: nodeRoot(), Group: application}
 }
 
 // Connections returns what is known of an application's containers, also of those that have exited.

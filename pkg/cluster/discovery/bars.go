@@ -13,6 +13,7 @@ import (
 	"go.etcd.io/etcd/api/v3/mvccpb"
 	clientv3 "go.etcd.io/etcd/client/v3"
 
+	"github.com/corebox-os/corebox/pkg/box/projectdir"
 	"github.com/corebox-os/corebox/pkg/cluster/discovery/internal/registrar"
 	"github.com/corebox-os/corebox/pkg/cluster/mirror"
 	"github.com/corebox-os/corebox/pkg/model/layout"
@@ -54,7 +55,7 @@ func (d *daemon) barredBy(value []byte) (services []barredService) {
 	var bars project.Bars
 	_ = json.Unmarshal(value, &bars) // a deleted key has no value
 	for group, bar := range bars {
-		l := project.Local{Root: string(d.Root), Group: group}
+		l := projectdir.Local{Root: string(d.Root), Group: group}
 		a, _ := l.Assignment() // without it nothing starts
 		for _, assigned := range a.Services {
 			if !bar.Covers(a, assigned) {

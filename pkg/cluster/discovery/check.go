@@ -14,6 +14,7 @@ import (
 	"sync"
 
 	"github.com/corebox-os/corebox/pkg/base/drainer"
+	"github.com/corebox-os/corebox/pkg/box/projectdir"
 	"github.com/corebox-os/corebox/pkg/cluster/boxconn"
 	"github.com/corebox-os/corebox/pkg/cluster/discovery/internal/dirwatch"
 	"github.com/corebox-os/corebox/pkg/cluster/discovery/internal/registrar"
@@ -93,8 +94,8 @@ func (d *daemon) isUnusedPort(v registrar.Verdict) bool {
 	if v.HasPassed || !isPresumed(v, labels) {
 		return false
 	}
-	l := project.Local{Root: string(d.Root), Group: labels[project.GroupLabel]}
-	if slices.Contains(project.GroupsOnTrial(l.Root), l.Group) {
+	l := projectdir.Local{Root: string(d.Root), Group: labels[project.GroupLabel]}
+	if slices.Contains(projectdir.GroupsOnTrial(l.Root), l.Group) {
 		return true
 	}
 	return slices.Contains(l.UnusedPorts(), v.Name) && !l.HasWorked(portOf(v.Instance, labels).Service, v.Instance.Target)
@@ -104,7 +105,7 @@ func (d *daemon) isUnusedPort(v registrar.Verdict) bool {
 func (d *daemon) noteWorkingPorts(onTrial []string) {
 	for _, v := range d.registrar.Passing() {
 		labels := d.labelsOf(v.Container.ID)
-		l := project.Local{Root: string(d.Root), Group: labels[project.GroupLabel]}
+		l := projectdir.Local{Root: string(d.Root), Group: labels[project.GroupLabel]}
 		if !isPresumed(v, labels) || slices.Contains(onTrial, l.Group) {
 			continue
 		}

@@ -20,6 +20,7 @@ import (
 	clientv3 "go.etcd.io/etcd/client/v3"
 
 	"github.com/corebox-os/corebox/pkg/base/atomicfile"
+	"github.com/corebox-os/corebox/pkg/box/projectdir"
 	"github.com/corebox-os/corebox/pkg/cluster/discovery/internal/boxwatch"
 	"github.com/corebox-os/corebox/pkg/cluster/discovery/internal/fence"
 	"github.com/corebox-os/corebox/pkg/cluster/discovery/internal/nameserver"
@@ -28,7 +29,6 @@ import (
 	"github.com/corebox-os/corebox/pkg/cluster/local"
 	"github.com/corebox-os/corebox/pkg/cluster/registry"
 	"github.com/corebox-os/corebox/pkg/model/lockfile"
-	"github.com/corebox-os/corebox/pkg/model/project"
 	"github.com/corebox-os/corebox/pkg/model/service"
 )
 
@@ -163,7 +163,7 @@ func (d *daemon) writeStatus(ctx context.Context) {
 	var reported problems
 	defer func() { d.replaceReports(reported, nil) }()
 	for {
-		onTrial := project.GroupsOnTrial(string(d.Root))
+		onTrial := projectdir.GroupsOnTrial(string(d.Root))
 		d.noteWorkingPorts(onTrial)
 		failures := d.failures()
 		d.replaceReports(reported, failures)
@@ -198,7 +198,7 @@ func (d *daemon) awaitChange(ctx context.Context, onTrial []string) {
 			return
 		case <-recheck:
 		}
-		if !slices.Equal(onTrial, project.GroupsOnTrial(string(d.Root))) {
+		if !slices.Equal(onTrial, projectdir.GroupsOnTrial(string(d.Root))) {
 			return
 		}
 	}

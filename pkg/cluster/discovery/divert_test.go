@@ -10,6 +10,7 @@ import (
 
 	"github.com/corebox-os/corebox/pkg/base/drainer"
 	"github.com/corebox-os/corebox/pkg/box/entrance"
+	"github.com/corebox-os/corebox/pkg/box/projectdir"
 	"github.com/corebox-os/corebox/pkg/model/project"
 )
 
@@ -37,7 +38,7 @@ func TestDivertedServicesComeBackByThemselves(t *testing.T) {
 func TestAClosedServiceIsRegisteredAsSoonAsItWorks(t *testing.T) {
 	n := newNode(t)
 	t.Setenv("COREBOX_ROOT", string(n.root))
-	shop := project.Local{Root: string(n.root), Group: "shop"}
+	shop := projectdir.Local{Root: string(n.root), Group: "shop"}
 	require.NoError(t, os.MkdirAll(shop.Path(), 0o755))
 	require.NoError(t, entrance.Write(shop, entrance.Closed))
 	b := newBoxd(n)

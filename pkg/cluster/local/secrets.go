@@ -13,7 +13,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/corebox-os/corebox/pkg/model/project"
+	"github.com/corebox-os/corebox/pkg/box/projectdir"
 )
 
 // The directories of the secrets that this node was given. Each has a file for each secret.
@@ -43,7 +43,7 @@ func (r Root) SecretRedactor() *strings.Replacer {
 			values = append(values, string(value))
 		}
 	}
-	for _, l := range project.Locals(string(r)) {
+	for _, l := range projectdir.Locals(string(r)) {
 		values = append(values, l.Hidden()...)
 	}
 	for _, value := range values {

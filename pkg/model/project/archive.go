@@ -113,9 +113,6 @@ func (s Service) WithContents(contents []byte) (Service, error) {
 	return s, nil
 }
 
-// contentsSuffix ends the name of the file that has the extracted Archive of a part.
-const contentsSuffix = ".files"
-
 // filesDigest tells sets of files apart, whether a service has their contents or an Archive.
 func (s Service) filesDigest() string {
 	sum := sha256.New()

@@ -1,18 +1,8 @@
 package project
 
 import (
-	"context"
-	"encoding/json"
-	"errors"
 	"fmt"
-	"io"
-	"io/fs"
-	"os"
-	"os/exec"
 	"slices"
-	"time"
-
-	"github.com/corebox-os/corebox/pkg/base/atomicfile"
 )
 
 // The files in a group's directory that concern the moves, backups and restores of its data.
@@ -34,34 +24,6 @@ type Hold struct {
 	Move string `json:"move,omitempty"`
 	// Unreadable says why nobody can tell which services it has. It then has all.
 	Unreadable error `json:"-"`
-}
-
-// Hold returns the zero value if there is none.
-func (l Local) Hold() (h Hold) {
-	text, err := os.ReadFile(l.Path(HoldFile))
-	if errors.Is(err, fs.ErrNotExist) {
-		return h
-	}
-	if err == nil {
-		err = json.Unmarshal(text, &h)
-	}
-	if err != nil {
-		const format = "cannot read %s, which keeps services stopped while their data moves: %w; if 'appctl status -p %s' has them on this node, delete that file"
-		return Hold{Unreadable: fmt.Errorf(format, l.Path(HoldFile), err, l.Group)}
-	}
-	return h
-}
-
-// SetHold must come BEFORE the services stop. The zero value ends a hold.
-func (l Local) SetHold(h Hold) error {
-	if len(h.Services) > 0 {
-		text, _ := json.Marshal(h) // strings always encode
-		return atomicfile.Write(l.Path(HoldFile), text, 0o600)
-	}
-	if err := os.RemoveAll(l.Path(HoldFile)); err != nil {
-		return err
-	}
-	return atomicfile.SyncDir(l.Path())
 }
 
 // Has reports whether a service must not start.
@@ -88,34 +50,3 @@ const (
 	BackUpVerb   = "back-up"  // serves only the requests for data that a deployer may make
 	CleanUpVerb  = "clean-up" // ends an operation whose process has died
 )
-
-// ServeTransfer returns when the client has closed the connection, and the helper has cleaned up.
-func ServeTransfer(l Local, verb string, conn io.ReadWriter, log io.Writer) error {
-	cmd := helper(context.Background(), log, verb, l.Group)
-	cmd.Env, cmd.Stdin, cmd.Stdout, cmd.WaitDelay = nodeEnvironment(l.Root), conn, conn, time.Second
-	return cmd.Run()
-}
-
-// CleanUp finishes what JournalFile has.
-func CleanUp(ctx context.Context, l Local, log io.Writer) error {
-	cmd := helper(ctx, log, CleanUpVerb, l.Group)
-	cmd.Env = nodeEnvironment(l.Root)
-	if err := cmd.Run(); err != nil {
-		return fmt.Errorf("cannot finish an interrupted move, backup or restore: %w; see the node's log of noded", err)
-	}
-	return nil
-}
-
-// RunInherited runs the group's backups that are due. On a real node they get a unit of their own, and it returns at once.
-func RunInherited(ctx context.Context, l Local, log io.Writer) error {
-	cmd := helper(ctx, log, InheritedVerb, "--", l.Group)
-	if l.Root == "/" {
-		options := []string{
-			"--quiet", "--collect", "--unit=backup-" + l.Group + "._all", "--description=Scheduled backups of " + l.Group,
-			"--property=After=boxd.service noded.service kvd.service", "--property=TimeoutStopSec=10min", "/usr/bin/box",
-		}
-		cmd = exec.CommandContext(ctx, "systemd-run", append(options, cmd.Args[1:]...)...)
-	}
-	cmd.Env = nodeEnvironment(l.Root)
-	return cmd.Run()
-}

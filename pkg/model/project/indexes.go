@@ -1,19 +1,6 @@
 package project
 
-import (
-	"encoding/json"
-	"errors"
-	"fmt"
-	"io/fs"
-	"os"
-	"path/filepath"
-	"strings"
-
-	"github.com/corebox-os/corebox/pkg/base/atomicfile"
-)
-
-// indexesDir has a file for each service whose Indexes are not the zero value.
-const indexesDir = "indexes"
+import "fmt"
 
 // Indexes says what remains to be done about the text indexes of a service's Postgres, whose collation library may have changed.
 type Indexes struct {
@@ -62,41 +49,4 @@ func (x Indexes) Problem() (problem, fix string) {
 		return problem + ": it cannot be rebuilt, because its table has duplicates", "delete or change the rows that REINDEX of that index names"
 	}
 	return problem + ": rebuilding it has failed with SQLSTATE " + first.State, "correct what REINDEX of that index reports"
-}
-
-// Indexes returns the entries of the group's services, by name. An entry that cannot be read is due.
-func (l Local) Indexes() map[string]Indexes {
-	all := map[string]Indexes{}
-	entries, _ := os.ReadDir(l.Path(indexesDir)) // most groups have none
-	for _, entry := range entries {
-		var x Indexes
-		text, err := os.ReadFile(l.Path(indexesDir, entry.Name()))
-		if errors.Is(err, fs.ErrNotExist) || strings.HasPrefix(entry.Name(), ".") { // it is being replaced
-			continue
-		}
-		if err != nil || json.Unmarshal(text, &x) != nil {
-			x = Indexes{IsDue: true}
-		}
-		all[entry.Name()] = x
-	}
-	return all
-}
-
-// SetIndexes stores the entry of a service. It survives a power cut.
-func (l Local) SetIndexes(service string, x Indexes) error {
-	name := l.Path(indexesDir, filepath.Base(service))
-	if !x.IsDue && x.Note == "" {
-		if err := os.Remove(name); !errors.Is(err, fs.ErrNotExist) {
-			return err
-		}
-		return nil
-	}
-	text, err := json.Marshal(x)
-	if err != nil {
-		return err
-	}
-	if err := os.MkdirAll(filepath.Dir(name), 0o700); err != nil {
-		return err
-	}
-	return atomicfile.Write(name, text, 0o600)
 }

@@ -1,10 +1,7 @@
 package project
 
 import (
-	"bytes"
-	"context"
 	"encoding/json"
-	"io"
 	"slices"
 	"strings"
 	"time"
@@ -82,16 +79,6 @@ type Problem struct {
 }
 
 func (p Problem) String() string { return "service " + p.Service + " " + p.Text }
-
-// Foresee returns the problems of an outline on the node that has this root directory. It changes nothing.
-func Foresee(ctx context.Context, root string, o Outline, log io.Writer) ([]Problem, error) {
-	input, _ := json.Marshal(o) // it was JSON before
-	cmd := helper(ctx, log, "foresee")
-	cmd.Stdin, cmd.Env = bytes.NewReader(input), nodeEnvironment(root)
-	var problems []Problem
-	err := call(cmd, &problems)
-	return problems, err
-}
 
 // IsSystemPath reports whether a path of a node is none that applications keep data in.
 func IsSystemPath(name string) bool {

@@ -1,15 +1,10 @@
 package project
 
 import (
-	"encoding/json"
-	"os"
-	"path/filepath"
 	"strings"
 	"testing"
 
 	"github.com/stretchr/testify/require"
-
-	"github.com/corebox-os/corebox/pkg/testbed/fsynctest"
 )
 
 func FuzzShare(f *testing.F) {
@@ -56,20 +51,6 @@ func TestFindLogin(t *testing.T) {
 			t.Errorf("%s: got %+v, %v", image, got, err)
 		}
 	}
-}
-
-func TestPruneKeepsThePartsOfTheAssignment(t *testing.T) {
-	l := Local{Root: t.TempDir(), Group: "shop"}
-	fsynctest.Write(t, l.PartPath(""), "used unused")
-	fsynctest.Write(t, l.Root, AssignmentPath("shop")+"={")
-	require.Error(t, l.Prune())
-	require.Equal(t, "unused used", fsynctest.Files(t, l.PartPath("")))
-
-	text, err := json.Marshal(Assignment{Services: []Assigned{{Name: "db", Part: "used"}}})
-	require.NoError(t, err)
-	require.NoError(t, os.WriteFile(filepath.Join(l.Root, AssignmentPath("shop")), text, 0o600))
-	require.NoError(t, l.Prune())
-	require.Equal(t, "used", fsynctest.Files(t, l.PartPath("")))
 }
 
 func TestRedactHidesEachLineWhole(t *testing.T) {

@@ -1,13 +1,6 @@
 package project
 
-import (
-	"bytes"
-	"context"
-	"encoding/json"
-	"errors"
-	"io"
-	"slices"
-)
+import "slices"
 
 // InventoryVerb is the helper's verb for Inventory.
 const InventoryVerb = "inventory"
@@ -76,19 +69,4 @@ func (r InventoryRequest) Details(group string) bool {
 type InventoryReply struct {
 	Stored  []Stored
 	Failure string
-}
-
-// Inventory returns the data on the node that has this root directory.
-func Inventory(ctx context.Context, root string, request InventoryRequest, log io.Writer) ([]Stored, error) {
-	input, _ := json.Marshal(request) // strings always encode
-	cmd := helper(ctx, log, InventoryVerb)
-	cmd.Stdin, cmd.Env = bytes.NewReader(input), nodeEnvironment(root)
-	var reply InventoryReply
-	if err := call(cmd, &reply); err != nil {
-		return nil, err
-	}
-	if reply.Failure != "" {
-		return nil, errors.New(reply.Failure)
-	}
-	return reply.Stored, nil
 }

@@ -8,6 +8,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/corebox-os/corebox/pkg/box/projectdir"
 	"github.com/corebox-os/corebox/pkg/model/firewall/rules"
 	"github.com/corebox-os/corebox/pkg/model/labels"
 	"github.com/corebox-os/corebox/pkg/model/privateport"
@@ -30,7 +31,7 @@ func (h Host) withGroups(list []rules.Rule) []rules.Rule {
 	if !slices.ContainsFunc(list, isDeployed) {
 		return all
 	}
-	for _, l := range project.Locals(h.Root) {
+	for _, l := range projectdir.Locals(h.Root) {
 		// What cannot be read opens nothing, and the group's status reports it.
 		assignment, _ := l.Assignment()
 		for _, assigned := range assignment.Services {

@@ -14,6 +14,7 @@ import (
 
 	"github.com/corebox-os/corebox/pkg/base/atomicfile"
 	"github.com/corebox-os/corebox/pkg/base/drainer"
+	"github.com/corebox-os/corebox/pkg/box/projectdir"
 	"github.com/corebox-os/corebox/pkg/model/project"
 	"github.com/corebox-os/corebox/pkg/node/change"
 )
@@ -61,7 +62,7 @@ func (n *Node) trialLocked(work func() error) error {
 // withoutOtherProjects clears the problems of other projects for a project's trial. The proxy for HTTPS serves
 // this project too, so it counts unless it has been changed meanwhile.
 func (n *Node) withoutOtherProjects(g serviceGate, results []drainer.Result) []drainer.Result {
-	onTrial := project.GroupsOnTrial(n.Root)
+	onTrial := projectdir.GroupsOnTrial(n.Root)
 	for i, r := range results {
 		old, _ := find(g.Before, r)
 		isOthers := n.project != "" && r.Group != "" && r.Group != n.project

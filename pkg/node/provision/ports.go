@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"github.com/corebox-os/corebox/pkg/base/drainer"
-	"github.com/corebox-os/corebox/pkg/model/project"
+	"github.com/corebox-os/corebox/pkg/box/projectdir"
 )
 
 // This file decides which of the ports that Compose services publish need a listener after a trial: those that have had one.
@@ -37,7 +37,7 @@ func closedPorts(ctx context.Context, groups []string, results []drainer.Result)
 // workedPorts returns serviceGate.worked for the node that has this root directory.
 func workedPorts(root string, results []drainer.Result) (ids []string) {
 	for _, r := range results {
-		if r.Presumed && (project.Local{Root: root, Group: r.Group}).HasWorked(r.Port.Service, r.Port.Target) {
+		if r.Presumed && (projectdir.Local{Root: root, Group: r.Group}).HasWorked(r.Port.Service, r.Port.Target) {
 			ids = append(ids, r.ID)
 		}
 	}

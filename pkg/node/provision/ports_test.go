@@ -10,7 +10,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/corebox-os/corebox/pkg/base/drainer"
-	"github.com/corebox-os/corebox/pkg/model/project"
+	"github.com/corebox-os/corebox/pkg/box/projectdir"
 )
 
 // openPort is a TCP port of the service web, as noded reports it.
@@ -86,7 +86,7 @@ func TestAPortBehindAHealthCheckIsTried(t *testing.T) {
 
 func TestAPortThatHasEverWorkedStillCounts(t *testing.T) {
 	n := &Node{Root: t.TempDir()}
-	l := project.Local{Root: n.Root, Group: "shop"}
+	l := projectdir.Local{Root: n.Root, Group: "shop"}
 	require.NoError(t, os.MkdirAll(l.Path(), 0o700))
 	trial := func(before []drainer.Result, now ...drainer.Result) error {
 		return n.judgeServices(trialState{Projects: []string{"shop"}, Services: serviceGate{Before: before, Projects: true}}, now)

@@ -10,8 +10,10 @@ import (
 	"time"
 
 	"github.com/corebox-os/corebox/pkg/base/drainer"
+	"github.com/corebox-os/corebox/pkg/box/projectdir"
 	"github.com/corebox-os/corebox/pkg/model/project"
 	"github.com/corebox-os/corebox/pkg/node/change"
+	"github.com/corebox-os/corebox/pkg/node/helpercall"
 )
 
 // This file is the part of a trial that concerns Compose projects. A config only says which
@@ -38,7 +40,7 @@ func (n *Node) runProjects(ctx context.Context, verb project.Verb, groups []stri
 	if len(groups) == 0 {
 		return project.Verdict{}, nil
 	}
-	v, err := project.Run(ctx, n.Root, verb, groups, n.Log)
+	v, err := helpercall.Run(ctx, n.Root, verb, groups, n.Log)
 	if err == nil && v.Problem != "" {
 		err = errors.New(v.Problem)
 	}
@@ -128,7 +130,7 @@ func (n *Node) judgeServices(state trialState, now []drainer.Result) error {
 // that has lost its listener stays one.
 func (n *Node) noteUnusedPorts(state trialState, now []drainer.Result) error {
 	for _, group := range state.Projects {
-		l := project.Local{Root: n.Root, Group: group}
+		l := projectdir.Local{Root: n.Root, Group: group}
 		unused := state.Services.unusedPorts(group, l.UnusedPorts(), now)
 		if err := l.SetUnusedPorts(unused); err != nil {
 			return err

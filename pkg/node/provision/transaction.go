@@ -9,6 +9,7 @@ import (
 
 	"github.com/corebox-os/corebox/pkg/base/clock"
 	"github.com/corebox-os/corebox/pkg/box/entrance"
+	"github.com/corebox-os/corebox/pkg/box/projectdir"
 	"github.com/corebox-os/corebox/pkg/model/project"
 )
 
@@ -45,7 +46,7 @@ func (n *Node) putOffRevert(t Trial) error {
 // closed returns those of some projects that let no client in.
 func (n *Node) closed(groups []string) []string {
 	return slices.DeleteFunc(slices.Clone(groups), func(group string) bool {
-		return !entrance.IsClosed(project.Local{Root: n.Root, Group: group})
+		return !entrance.IsClosed(projectdir.Local{Root: n.Root, Group: group})
 	})
 }
 

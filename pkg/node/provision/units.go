@@ -12,8 +12,8 @@ import (
 	"strings"
 	"time"
 
+	"github.com/corebox-os/corebox/pkg/box/projectdir"
 	"github.com/corebox-os/corebox/pkg/model/lockfile"
-	"github.com/corebox-os/corebox/pkg/model/project"
 	"github.com/corebox-os/corebox/pkg/update/health"
 )
 
@@ -53,7 +53,7 @@ func (n *Node) units(names []string) (units []unit, err error) {
 				invocation: p["InvocationID"], restarts: restarts, queued: p["Job"] != "", mayRest: p["ConditionResult"] == "no" || p["TriggeredBy"] != "" || hasLock,
 				isOptional: wasSkipped || p["TriggeredBy"] != "",
 				isTimed:    strings.Contains(p["TriggeredBy"], ".timer") || strings.Contains(p["TriggeredBy"], ".path"),
-				standsBy:   project.UnitStandsBy(n.Root, p["DropInPaths"]),
+				standsBy:   projectdir.UnitStandsBy(n.Root, p["DropInPaths"]),
 				dependents: strings.Fields(p["RequiredBy"] + " " + p["BoundBy"] + " " + p["ConsistsOf"]),
 			})
 		}

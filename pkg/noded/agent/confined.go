@@ -13,6 +13,7 @@ import (
 	"github.com/corebox-os/corebox/pkg/app/node/follower"
 	"github.com/corebox-os/corebox/pkg/app/rollout"
 	"github.com/corebox-os/corebox/pkg/app/store/keys"
+	"github.com/corebox-os/corebox/pkg/box/projectdir"
 	"github.com/corebox-os/corebox/pkg/model/egress"
 	"github.com/corebox-os/corebox/pkg/model/project"
 	"github.com/corebox-os/corebox/pkg/model/service"
@@ -41,7 +42,7 @@ func followConfined(ctx context.Context, env *Env) *confinedPorts {
 	}
 	maps.Copy(c.ports, egress.ReadPorts(string(env.Root)))
 	known := slices.Collect(maps.Keys(c.ports))
-	for _, l := range project.Locals(string(env.Root)) {
+	for _, l := range projectdir.Locals(string(env.Root)) {
 		known = append(known, l.Group)
 	}
 	for _, group := range known {
@@ -67,7 +68,7 @@ func (c *confinedPorts) around(machine follower.Machine) follower.Machine {
 
 // review follows an application if one of its services on this node is confined.
 func (c *confinedPorts) review(group string) {
-	l := project.Local{Root: string(c.env.Root), Group: group}
+	l := projectdir.Local{Root: string(c.env.Root), Group: group}
 	a, _ := l.Assignment() // package census reports what is damaged
 	c.setFollowed(group, slices.ContainsFunc(l.Definitions(a), func(s project.Service) bool { return s.Egress() == egress.Confined }))
 }

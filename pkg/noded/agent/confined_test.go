@@ -13,6 +13,7 @@ import (
 	"github.com/corebox-os/corebox/pkg/app/node/follower"
 	"github.com/corebox-os/corebox/pkg/app/rollout"
 	"github.com/corebox-os/corebox/pkg/app/store/keys"
+	"github.com/corebox-os/corebox/pkg/box/projectdir"
 	"github.com/corebox-os/corebox/pkg/cluster/local"
 	"github.com/corebox-os/corebox/pkg/cluster/storetest"
 	"github.com/corebox-os/corebox/pkg/model/egress"
@@ -61,7 +62,7 @@ func TestThePortsOfAnApplicationAreFollowedWhileItIsConfined(t *testing.T) {
 		get(c.around(func(context.Context, follower.Request) (follower.Reply, error) {
 			awaitPort(port) // BEFORE the node has the service
 			part := `{"name":"worker","definition":{"labels":{"` + egress.Label + `":"` + limit + `"}}}`
-			f.must(project.Local{Root: root, Group: "copy"}.StorePart("part", project.Pack([]byte(part)), nil))
+			f.must(projectdir.Local{Root: root, Group: "copy"}.StorePart("part", project.Pack([]byte(part)), nil))
 			f.write(project.AssignmentPath("copy"), `{"services":[{"name":"worker","part":"part"}]}`)
 			return follower.Reply{}, nil
 		})(t.Context(), request))

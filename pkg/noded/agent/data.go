@@ -9,9 +9,10 @@ import (
 	"github.com/corebox-os/corebox/pkg/app/node/follower"
 	"github.com/corebox-os/corebox/pkg/app/runs"
 	"github.com/corebox-os/corebox/pkg/base/cadence"
+	"github.com/corebox-os/corebox/pkg/box/projectdir"
 	"github.com/corebox-os/corebox/pkg/box/rehearsal"
 	"github.com/corebox-os/corebox/pkg/model/finding"
-	"github.com/corebox-os/corebox/pkg/model/project"
+	"github.com/corebox-os/corebox/pkg/node/helpercall"
 )
 
 const (
@@ -27,7 +28,7 @@ func runData(ctx context.Context, env *Env) error {
 	report := env.reporter()
 	for cadence.Wait(ctx, dataInterval) {
 		var found []finding.Finding
-		for _, l := range project.Locals(string(env.Root)) {
+		for _, l := range projectdir.Locals(string(env.Root)) {
 			released, problem := follower.Settle(ctx, l, env.Store, env.Name, os.Stderr)
 			if problem != nil {
 				subject := finding.Subject{Application: l.Group, Name: l.Group}
@@ -52,10 +53,12 @@ func runSchedules(ctx context.Context, env *Env) error {
 	monitor := runs.Monitor{Root: string(env.Root), Store: env.Store}
 	monitor.Start = func(group string) {
 		// The monitor reports a run that does not happen.
-		backups.Go(func() { _ = project.RunInherited(ctx, project.Local{Root: monitor.Root, Group: group}, os.Stderr) })
+		backups.Go(func() {
+			_ = helpercall.RunInherited(ctx, projectdir.Local{Root: monitor.Root, Group: group}, os.Stderr)
+		})
 	}
 	monitor.HasProcess = func(group string) bool {
-		return follower.IsLocked(project.Local{Root: monitor.Root, Group: group}, runs.ScheduleLock)
+		return follower.IsLocked(projectdir.Local{Root: monitor.Root, Group: group}, runs.ScheduleLock)
 	}
 	pause := func() time.Duration {
 		if monitor.HasQueue() {

@@ -30,6 +30,7 @@ import (
 	"github.com/corebox-os/corebox/pkg/cluster/storetest"
 	"github.com/corebox-os/corebox/pkg/model/layout"
 	"github.com/corebox-os/corebox/pkg/model/project"
+	"github.com/corebox-os/corebox/pkg/node/helpercall"
 )
 
 // Sets of the callers in allCallers. Each request is about the application shop.
@@ -126,7 +127,7 @@ var (
 // TestMain stands in for the helper process, which would otherwise run the tests again.
 func TestMain(m *testing.M) {
 	if os.Args[0] == "box" {
-		fmt.Println(strings.Join(os.Args[1+len(project.HelperArgs()):], " "))
+		fmt.Println(strings.Join(os.Args[1+len(helpercall.HelperArgs()):], " "))
 		return
 	}
 	m.Run()

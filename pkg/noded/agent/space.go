@@ -12,8 +12,10 @@ import (
 	"github.com/corebox-os/corebox/pkg/app/space"
 	"github.com/corebox-os/corebox/pkg/base/cadence"
 	"github.com/corebox-os/corebox/pkg/base/clock"
+	"github.com/corebox-os/corebox/pkg/box/projectdir"
 	"github.com/corebox-os/corebox/pkg/cluster/boxconn"
 	"github.com/corebox-os/corebox/pkg/model/project"
+	"github.com/corebox-os/corebox/pkg/node/helpercall"
 )
 
 // roomPause follows each attempt, because a disk that is full of data stays so.
@@ -33,7 +35,7 @@ func runSpace(ctx context.Context, env *Env) error {
 	m := roomMaker{Env: env, pruneCache: env.pruneBuildCache}
 	m.isShort = func() bool { return boxconn.Runs(env.Root) && space.IsShort(root) }
 	m.recreate = func(ctx context.Context, group string) (project.Verdict, error) {
-		return project.Run(ctx, root, project.Recreate, []string{group}, os.Stderr)
+		return helpercall.Run(ctx, root, project.Recreate, []string{group}, os.Stderr)
 	}
 	m.run(ctx)
 	return nil
@@ -57,7 +59,7 @@ func (m roomMaker) makeRoom(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, repairTimeout)
 	defer cancel()
 	failures := m.pruneCache(ctx)
-	for _, l := range project.Locals(string(m.Root)) {
+	for _, l := range projectdir.Locals(string(m.Root)) {
 		a, _ := l.Assignment() // runWorkloads reports a damaged assignment
 		if len(a.Services) == 0 || !m.isShort() || ctx.Err() != nil {
 			continue

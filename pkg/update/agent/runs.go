@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"github.com/corebox-os/corebox/pkg/box/entrance"
-	"github.com/corebox-os/corebox/pkg/model/project"
+	"github.com/corebox-os/corebox/pkg/box/projectdir"
 	"github.com/corebox-os/corebox/pkg/update/internal/plan"
 )
 
@@ -26,7 +26,7 @@ func (a *agent) noteBusy(f plan.Facts) time.Time {
 // KIND-APPLICATION.SERVICE.service. Its cgroup is read instead of asking systemd, which would start a process at each step.
 // An application's upgrade counts too, because a reboot would discard its migration.
 func (a *agent) runningTask() string {
-	for _, l := range project.Locals(a.hostPath("/")) {
+	for _, l := range projectdir.Locals(a.hostPath("/")) {
 		if entrance.IsClosed(l) {
 			return "the upgrade of " + l.Group
 		}

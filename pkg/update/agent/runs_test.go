@@ -9,6 +9,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/corebox-os/corebox/pkg/box/entrance"
+	"github.com/corebox-os/corebox/pkg/box/projectdir"
 	"github.com/corebox-os/corebox/pkg/model/project"
 	"github.com/corebox-os/corebox/pkg/update/internal/plan"
 )
@@ -29,7 +30,7 @@ func TestOnlyTheRunsOfApplicationsHoldUpAReboot(t *testing.T) {
 		require.Empty(t, a.runningTask())
 	}
 
-	shop := project.Local{Root: a.Root, Group: "shop"}
+	shop := projectdir.Local{Root: a.Root, Group: "shop"}
 	require.NoError(t, os.MkdirAll(shop.Path(), 0o755))
 	require.Empty(t, a.runningTask())
 	require.NoError(t, entrance.Write(shop, entrance.Closed))

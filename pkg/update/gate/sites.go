@@ -10,6 +10,7 @@ import (
 	"github.com/moby/moby/api/types/container"
 
 	"github.com/corebox-os/corebox/pkg/box/httpprobe"
+	"github.com/corebox-os/corebox/pkg/box/projectdir"
 	"github.com/corebox-os/corebox/pkg/model/condition"
 	"github.com/corebox-os/corebox/pkg/model/project"
 )
@@ -28,7 +29,7 @@ type site struct {
 
 // sites leaves out those that are unchecked or stopped, and what it cannot read. noded reports the latter.
 func (n Node) sites(containers []containerState) (all []site) {
-	for _, l := range project.Locals(n.root) {
+	for _, l := range projectdir.Locals(n.root) {
 		a, _ := l.Assignment()
 		for _, assigned := range a.Services {
 			s, _ := l.Part(assigned.Part)

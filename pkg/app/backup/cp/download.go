@@ -29,6 +29,7 @@ import (
 	"github.com/corebox-os/corebox/pkg/app/reconcile/spec"
 	"github.com/corebox-os/corebox/pkg/app/reconcile/state"
 	"github.com/corebox-os/corebox/pkg/app/tarcopy"
+	"github.com/corebox-os/corebox/pkg/box/projectdir"
 	"github.com/corebox-os/corebox/pkg/model/project"
 )
 
@@ -42,7 +43,7 @@ type copying struct {
 
 // Serve reads an upload from in, or writes a download to out.
 func Serve(ctx context.Context, n operation.Node, request backend.Copy, in io.Reader, out io.Writer, notef func(string, ...any)) (err error) {
-	l := project.Local{Root: n.Root, Group: request.Group}
+	l := projectdir.Local{Root: n.Root, Group: request.Group}
 	c := &copying{op: &operation.Operation{Node: n, Local: l, Notef: notef}, request: request}
 	c.request.Path = "/" + strings.TrimLeft(c.request.Path, "/")
 	switch {

@@ -27,6 +27,7 @@ import (
 	"github.com/corebox-os/corebox/pkg/app/reconcile/spec"
 	"github.com/corebox-os/corebox/pkg/app/reconcile/state"
 	"github.com/corebox-os/corebox/pkg/box/entrance"
+	"github.com/corebox-os/corebox/pkg/box/projectdir"
 	"github.com/corebox-os/corebox/pkg/model/project"
 )
 
@@ -46,7 +47,7 @@ type Node struct {
 // An Operation moves, backs up or restores data of a group. A node runs one operation at a time for each group.
 type Operation struct {
 	Node    Node
-	Local   project.Local
+	Local   projectdir.Local
 	Notef   func(format string, args ...any)
 	unlock  func()
 	vacancy *vacancy
@@ -54,7 +55,7 @@ type Operation struct {
 }
 
 // Host returns a new engine each time, because a turn may have changed the project.
-func (n Node) Host(l project.Local) *engine.Engine { return engine.New(n.Docker, l) }
+func (n Node) Host(l projectdir.Local) *engine.Engine { return engine.New(n.Docker, l) }
 
 // Host returns the engine of the operation's project.
 func (o *Operation) Host() *engine.Engine { return o.Node.Host(o.Local) }
@@ -63,16 +64,16 @@ func (o *Operation) Host() *engine.Engine { return o.Node.Host(o.Local) }
 func (o *Operation) Boxd() client.APIClient { return o.Node.Docker.Client() }
 
 // Begin waits for other operations, except for a scheduled backup, which gives way. The caller calls end.
-func (n Node) Begin(ctx context.Context, l project.Local, notef func(string, ...any)) (*Operation, error) {
+func (n Node) Begin(ctx context.Context, l projectdir.Local, notef func(string, ...any)) (*Operation, error) {
 	return n.beginWith(ctx, l, notef, func() (func(), error) { return n.LockData(ctx, l) })
 }
 
 // BeginScheduled is begin for a scheduled backup.
-func (n Node) BeginScheduled(ctx context.Context, l project.Local) (*Operation, error) {
+func (n Node) BeginScheduled(ctx context.Context, l projectdir.Local) (*Operation, error) {
 	return n.beginWith(ctx, l, n.Host(l).Warnf, func() (func(), error) { return n.Host(l).Lock(ctx, project.DataLock) })
 }
 
-func (n Node) beginWith(ctx context.Context, l project.Local, notef func(string, ...any), lock func() (unlock func(), err error)) (*Operation, error) {
+func (n Node) beginWith(ctx context.Context, l projectdir.Local, notef func(string, ...any), lock func() (unlock func(), err error)) (*Operation, error) {
 	if err := os.MkdirAll(l.Path(), 0o700); err != nil {
 		return nil, err
 	}
@@ -142,7 +143,7 @@ func (o *Operation) End(ctx context.Context) {
 
 // CleanUp is the end of an operation whose process has died.
 func (n Node) CleanUp(ctx context.Context, name string) error {
-	o := &Operation{Node: n, Local: project.Local{Root: n.Root, Group: name}}
+	o := &Operation{Node: n, Local: projectdir.Local{Root: n.Root, Group: name}}
 	brief, cancel := context.WithTimeout(ctx, time.Second)
 	defer cancel()
 	unlock, err := n.Host(o.Local).Lock(brief, project.DataLock)
@@ -319,7 +320,7 @@ func TimedOut(timeout time.Duration) error {
 }
 
 // RedactOf also knows the values of services that the node does not have.
-func RedactOf(l project.Local, services []project.Service, text string) string {
+func RedactOf(l projectdir.Local, services []project.Service, text string) string {
 	return observe.Redact(l, project.Redact(text, project.HiddenOf(l.Group, services...)))
 }
 

@@ -11,6 +11,7 @@ import (
 	"github.com/corebox-os/corebox/pkg/app/backup/internal/backuptest"
 	"github.com/corebox-os/corebox/pkg/app/backup/operation"
 	"github.com/corebox-os/corebox/pkg/app/reconcile/state"
+	"github.com/corebox-os/corebox/pkg/box/projectdir"
 	"github.com/corebox-os/corebox/pkg/model/project"
 	"github.com/corebox-os/corebox/pkg/testbed/fsynctest"
 )
@@ -66,7 +67,7 @@ func TestCleanUpFollowsNoLinkOutOfAMountPoint(t *testing.T) {
 }
 
 func TestWhatABackupGivesWayTo(t *testing.T) {
-	local := project.Local{Root: t.TempDir(), Group: "shop"}
+	local := projectdir.Local{Root: t.TempDir(), Group: "shop"}
 	require.NoError(t, os.MkdirAll(local.Path(), 0o700))
 	o := &operation.Operation{Node: operation.Node{Docker: backuptest.SilentCli{}}, Local: local}
 	synctest.Test(t, func(t *testing.T) {

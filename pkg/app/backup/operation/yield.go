@@ -8,6 +8,7 @@ import (
 
 	"github.com/corebox-os/corebox/pkg/app/reconcile/engine"
 	"github.com/corebox-os/corebox/pkg/box/entrance"
+	"github.com/corebox-os/corebox/pkg/box/projectdir"
 	"github.com/corebox-os/corebox/pkg/model/project"
 )
 
@@ -30,7 +31,7 @@ func (g GaveWay) Error() string { return "it was stopped for " + string(g) }
 func HasGivenWay(err error) bool { return errors.As(err, new(GaveWay)) }
 
 // LockData takes project.DataLock, for which a scheduled backup gives way.
-func (n Node) LockData(ctx context.Context, l project.Local) (unlock func(), err error) {
+func (n Node) LockData(ctx context.Context, l projectdir.Local) (unlock func(), err error) {
 	endWait, err := n.Host(l).Lock(ctx, waitLock)
 	if err != nil {
 		return nil, err

@@ -18,6 +18,7 @@ import (
 	"github.com/corebox-os/corebox/pkg/app/backup/transfer"
 	"github.com/corebox-os/corebox/pkg/app/reconcile/spec"
 	"github.com/corebox-os/corebox/pkg/app/runs"
+	"github.com/corebox-os/corebox/pkg/box/projectdir"
 	"github.com/corebox-os/corebox/pkg/model/layout"
 	"github.com/corebox-os/corebox/pkg/model/project"
 	"github.com/corebox-os/corebox/pkg/testbed/fsynctest"
@@ -57,7 +58,7 @@ func TestACopyThatThePauseIsTooShortForIsLeftOut(t *testing.T) {
 	at := func(target string) locate.Location {
 		return locate.Location{Mount: transfer.Mount{Target: target, Name: target}, Place: spec.Place{Path: target}}
 	}
-	o := &operation.Operation{Local: project.Local{Root: dir}}
+	o := &operation.Operation{Local: projectdir.Local{Root: dir}}
 	b := &backup{op: o, repo: &repository.Repository{Op: o, Settings: &project.Backup{IsInherited: true}}}
 	b.capture.data = []locate.Location{at("/config"), at("/index")}
 	b.capture.copies = []*stagedCopy{{Location: at("/config"), LocalCopy: staging.LocalCopy{To: dir + "/config"}}, {Location: at("/index"), err: pause.ErrTooLong}}

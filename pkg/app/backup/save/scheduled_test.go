@@ -14,11 +14,12 @@ import (
 	"github.com/corebox-os/corebox/pkg/app/backup/operation"
 	"github.com/corebox-os/corebox/pkg/app/backup/schedule"
 	"github.com/corebox-os/corebox/pkg/app/reconcile/state"
+	"github.com/corebox-os/corebox/pkg/box/projectdir"
 	"github.com/corebox-os/corebox/pkg/model/project"
 )
 
 func TestABackupThatHangsIsStopped(t *testing.T) {
-	local := project.Local{Root: t.TempDir(), Group: "shop"}
+	local := projectdir.Local{Root: t.TempDir(), Group: "shop"}
 	require.NoError(t, os.MkdirAll(local.Path(), 0o700))
 	unlock, err := operation.Node{Docker: backuptest.SilentCli{}}.Host(local).Lock(t.Context(), project.DataLock)
 	require.NoError(t, err)

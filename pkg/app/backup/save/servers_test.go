@@ -21,13 +21,14 @@ import (
 	"github.com/corebox-os/corebox/pkg/app/backup/operation"
 	"github.com/corebox-os/corebox/pkg/app/backup/transfer"
 	"github.com/corebox-os/corebox/pkg/app/reconcile/spec"
+	"github.com/corebox-os/corebox/pkg/box/projectdir"
 	"github.com/corebox-os/corebox/pkg/model/project"
 	"github.com/corebox-os/corebox/pkg/testbed/fsynctest"
 )
 
 // backupOfPostgres has found a server with some tables in /data.
 func backupOfPostgres(t *testing.T, tables int) *backup {
-	o := &operation.Operation{Local: project.Local{Root: t.TempDir(), Group: "shop"}}
+	o := &operation.Operation{Local: projectdir.Local{Root: t.TempDir(), Group: "shop"}}
 	b := &backup{op: o, repo: &repository.Repository{Op: o, Settings: &project.Backup{IsInherited: true}, Service: project.Service{Name: "db"}}}
 	b.repo.Owner = transfer.Owner{Group: "shop", Service: "db"}
 	b.db.described = &database.Server{Method: database.Dump, Description: database.Description{Engine: "Postgres", Dir: "/data", Tables: tables}}

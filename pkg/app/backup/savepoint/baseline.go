@@ -15,6 +15,7 @@ import (
 	"github.com/corebox-os/corebox/pkg/app/backup/internal/frozen"
 	"github.com/corebox-os/corebox/pkg/app/backup/internal/repository"
 	"github.com/corebox-os/corebox/pkg/base/atomicfile"
+	"github.com/corebox-os/corebox/pkg/box/projectdir"
 	"github.com/corebox-os/corebox/pkg/model/project"
 )
 
@@ -49,7 +50,7 @@ type Saved struct {
 func fileNameOf(place string) string { return fmt.Sprintf("%.16x", sha256.Sum256([]byte(place))) }
 
 // sourcesDir is in memory, because a source has credentials, and because a power cut may have lost a change time.
-func sourcesDir(l project.Local) string {
+func sourcesDir(l projectdir.Local) string {
 	return filepath.Join(l.Root, filepath.Dir(project.RunDir), "baselines", l.Group)
 }
 
@@ -62,7 +63,7 @@ func LeaveBaseline(ctx context.Context, r *repository.Repository, saved Saved) e
 	return leaveBaseline(ctx, r.Op.Local, saved, from, readingTime)
 }
 
-func leaveBaseline(ctx context.Context, l project.Local, saved Saved, from source, patience time.Duration) error {
+func leaveBaseline(ctx context.Context, l projectdir.Local, saved Saved, from source, patience time.Duration) error {
 	name := fileNameOf(saved.Place)
 	var last baseline
 	if load(l.Path(baselinesDir, name), &last) != nil {
@@ -141,7 +142,7 @@ func sumFiles(ctx context.Context, shown listing, last baseline, patience time.D
 }
 
 // loadBaseline returns a baseline without files unless the source is recent, and is of the same snapshot.
-func loadBaseline(l project.Local, place string, from source) (b baseline) {
+func loadBaseline(l projectdir.Local, place string, from source) (b baseline) {
 	err := load(l.Path(baselinesDir, fileNameOf(place)), &b)
 	if err != nil || from.Point == "" || b.Point != from.Point {
 		return baseline{}
@@ -150,7 +151,7 @@ func loadBaseline(l project.Local, place string, from source) (b baseline) {
 }
 
 // loadSource returns the zero value for a place that no recent backup has saved.
-func loadSource(l project.Local, place string) (from source) {
+func loadSource(l projectdir.Local, place string) (from source) {
 	content, err := os.ReadFile(filepath.Join(sourcesDir(l), fileNameOf(place)))
 	if err != nil || json.Unmarshal(content, &from) != nil || time.Since(from.Time).Abs() > maxAge {
 		return source{}

@@ -24,7 +24,7 @@ import (
 	"github.com/corebox-os/corebox/pkg/app/backup/operation"
 	"github.com/corebox-os/corebox/pkg/app/backup/writers"
 	"github.com/corebox-os/corebox/pkg/base/atomicfile"
-	"github.com/corebox-os/corebox/pkg/model/project"
+	"github.com/corebox-os/corebox/pkg/box/projectdir"
 )
 
 // The files of a savepoint, in the group's directory.
@@ -37,7 +37,7 @@ const (
 
 // A Savepoint belongs to one group, which has at most one.
 type Savepoint struct {
-	local     project.Local
+	local     projectdir.Local
 	snapshots snapshots
 	observer  observer
 	notef     func(format string, args ...any)
@@ -67,7 +67,7 @@ type observer interface {
 }
 
 // Of returns the savepoint of a group, whether it exists or not.
-func Of(n operation.Node, l project.Local, notef func(format string, args ...any)) *Savepoint {
+func Of(n operation.Node, l projectdir.Local, notef func(format string, args ...any)) *Savepoint {
 	boot, _ := os.ReadFile("/proc/sys/kernel/random/boot_id") // without it, each boot counts as another
 	op := &operation.Operation{Node: n, Local: l, Notef: notef}
 	return &Savepoint{

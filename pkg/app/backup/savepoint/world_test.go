@@ -25,7 +25,7 @@ import (
 	"github.com/corebox-os/corebox/pkg/app/backup/writers"
 	"github.com/corebox-os/corebox/pkg/app/reconcile/spec"
 	"github.com/corebox-os/corebox/pkg/app/reconcile/state"
-	"github.com/corebox-os/corebox/pkg/model/project"
+	"github.com/corebox-os/corebox/pkg/box/projectdir"
 )
 
 var errDown = errors.New("the destination is down")
@@ -34,7 +34,7 @@ var errDown = errors.New("the destination is down")
 type world struct {
 	t          testing.TB
 	dir        string
-	local      project.Local
+	local      projectdir.Local
 	places     []spec.Place
 	isDown     bool
 	downloaded []string
@@ -49,7 +49,7 @@ type world struct {
 func newWorld(t testing.TB) *world {
 	dir, err := filepath.EvalSymlinks(t.TempDir())
 	require.NoError(t, err)
-	w := &world{t: t, dir: dir, local: project.Local{Root: filepath.Join(dir, "root"), Group: "shop"}}
+	w := &world{t: t, dir: dir, local: projectdir.Local{Root: filepath.Join(dir, "root"), Group: "shop"}}
 	require.NoError(t, os.MkdirAll(w.local.Path(), 0o700))
 	w.save = func(place, point string) string {
 		to := filepath.Join(dir, "snapshot-"+point)

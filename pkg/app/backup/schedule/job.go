@@ -24,6 +24,7 @@ import (
 	"github.com/corebox-os/corebox/pkg/app/reconcile/state"
 	"github.com/corebox-os/corebox/pkg/app/runs"
 	"github.com/corebox-os/corebox/pkg/box/entrance"
+	"github.com/corebox-os/corebox/pkg/box/projectdir"
 	"github.com/corebox-os/corebox/pkg/model/project"
 )
 
@@ -38,7 +39,7 @@ func RunJobNow(ctx context.Context, n operation.Node, group, name string, notef 
 			return err
 		}
 		job := s.Tasks().Job
-		isStandby = job == nil || !project.Lock{Name: job.Lock}.Holds(n.Root)
+		isStandby = job == nil || !projectdir.HoldsLock(n.Root, job.Lock)
 		if isStandby {
 			return nil
 		}

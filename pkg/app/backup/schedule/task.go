@@ -17,6 +17,7 @@ import (
 	"github.com/corebox-os/corebox/pkg/app/runs"
 	"github.com/corebox-os/corebox/pkg/app/store/records"
 	"github.com/corebox-os/corebox/pkg/app/supply"
+	"github.com/corebox-os/corebox/pkg/box/projectdir"
 	"github.com/corebox-os/corebox/pkg/box/rehearsal"
 	"github.com/corebox-os/corebox/pkg/cluster/local"
 	"github.com/corebox-os/corebox/pkg/model/project"
@@ -28,7 +29,7 @@ import (
 type Task struct {
 	Node operation.Node
 	runs.Task
-	Local    project.Local
+	Local    projectdir.Local
 	Store    *clientv3.Client
 	NodeName string
 	before   runs.Record // its claim
@@ -49,7 +50,7 @@ func WithTask(n operation.Node, group, name string, use func(*Task) error) error
 		return err
 	}
 	defer func() { _ = store.Close() }() // every write was acknowledged before
-	return use(&Task{Node: n, Task: runs.Task{Group: group, Service: name}, Local: project.Local{Root: n.Root, Group: group}, Store: store, NodeName: state.Node.Name})
+	return use(&Task{Node: n, Task: runs.Task{Group: group, Service: name}, Local: projectdir.Local{Root: n.Root, Group: group}, Store: store, NodeName: state.Node.Name})
 }
 
 // Host returns the engine of the task's project.

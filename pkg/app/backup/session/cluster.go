@@ -12,7 +12,7 @@ import (
 	"github.com/corebox-os/corebox/pkg/app/backup/restic"
 	"github.com/corebox-os/corebox/pkg/app/backup/savedcluster"
 	"github.com/corebox-os/corebox/pkg/app/backup/transfer"
-	"github.com/corebox-os/corebox/pkg/model/project"
+	"github.com/corebox-os/corebox/pkg/box/projectdir"
 )
 
 // clusterRepository belongs to no project, so it has no journal and no cache.
@@ -20,7 +20,7 @@ func (s *session) clusterRepository() (*repository.Repository, error) {
 	if len(s.services) != 1 || s.services[0].Tasks().Backup == nil {
 		return nil, errors.New("the request needs one service with backups")
 	}
-	o := &operation.Operation{Node: s.node, Local: project.Local{Root: s.node.Root, Group: savedcluster.Name}, Notef: s.notef}
+	o := &operation.Operation{Node: s.node, Local: projectdir.Local{Root: s.node.Root, Group: savedcluster.Name}, Notef: s.notef}
 	return &repository.Repository{Op: o, Settings: s.services[0].Tasks().Backup, Service: s.services[0], HasNoCache: true}, nil
 }
 

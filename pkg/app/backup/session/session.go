@@ -24,6 +24,7 @@ import (
 	"github.com/corebox-os/corebox/pkg/app/reconcile/observe"
 	"github.com/corebox-os/corebox/pkg/app/reconcile/state"
 	"github.com/corebox-os/corebox/pkg/app/supply"
+	"github.com/corebox-os/corebox/pkg/box/projectdir"
 	"github.com/corebox-os/corebox/pkg/box/rehearsal"
 	"github.com/corebox-os/corebox/pkg/cluster/local"
 	"github.com/corebox-os/corebox/pkg/model/project"
@@ -35,7 +36,7 @@ const chunk = 256 << 10
 // A session is one connection of package transfer.
 type session struct {
 	node        operation.Node
-	local       project.Local
+	local       projectdir.Local
 	services    []project.Service
 	op          *operation.Operation
 	endTakeover func() // set during a restore
@@ -55,7 +56,7 @@ type session struct {
 
 // Serve serves one client. With onlyBacksUp that may be a deployer, who can neither read nor replace data.
 func Serve(ctx context.Context, n operation.Node, group string, onlyBacksUp bool, in io.Reader, out io.Writer) {
-	s := &session{node: n, local: project.Local{Root: n.Root, Group: group}, onlyBacksUp: onlyBacksUp, recalled: map[string]state.Restore{}, links: staging.Links{}}
+	s := &session{node: n, local: projectdir.Local{Root: n.Root, Group: group}, onlyBacksUp: onlyBacksUp, recalled: map[string]state.Restore{}, links: staging.Links{}}
 	transfer.Serve(ctx, in, out, s.handle, func() {
 		if s.op != nil {
 			s.op.End(ctx)

@@ -10,7 +10,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/corebox-os/corebox/pkg/model/project"
+	"github.com/corebox-os/corebox/pkg/node/helpercall"
 )
 
 // This file finds out whose a process is.
@@ -26,7 +26,7 @@ var containerID = regexp.MustCompile(`[0-9a-f]{64}`)
 // identityOf takes the files cgroup and cmdline of a process. Both are empty if it is gone.
 func identityOf(cgroups, cmdline string) identity {
 	_, cgroup, isKnown := strings.Cut("\n"+cgroups, "\n0::")
-	args, helper := strings.Split(cmdline, "\x00")[1:], project.HelperArgs()
+	args, helper := strings.Split(cmdline, "\x00")[1:], helpercall.HelperArgs()
 	switch id := containerID.FindString(cgroup); {
 	case !isKnown:
 		return identity{kind: Unknown}

@@ -14,7 +14,9 @@ import (
 	"time"
 
 	"github.com/corebox-os/corebox/pkg/box/entrance"
+	"github.com/corebox-os/corebox/pkg/box/projectdir"
 	"github.com/corebox-os/corebox/pkg/model/project"
+	"github.com/corebox-os/corebox/pkg/node/helpercall"
 )
 
 // This file has both sides of the process that observes. It serves a socket, and exits when that is removed.
@@ -37,7 +39,7 @@ type response struct {
 }
 
 // An Observer is the process of one group, whether it runs or not.
-type Observer struct{ Local project.Local }
+type Observer struct{ Local projectdir.Local }
 
 func (o Observer) socket() string {
 	return filepath.Join(o.Local.Root, project.RunDir, "writers", o.Local.Group, "socket")
@@ -55,7 +57,7 @@ func (o Observer) withAddress(use func(*net.UnixAddr) error) error {
 
 // Start returns when all paths are observed. It takes the place of an earlier process.
 func (o Observer) Start(ctx context.Context, paths []string) error {
-	cmd := exec.Command("/proc/self/exe", slices.Concat(project.HelperArgs(), []string{Verb, o.Local.Group}, paths)...)
+	cmd := exec.Command("/proc/self/exe", slices.Concat(helpercall.HelperArgs(), []string{Verb, o.Local.Group}, paths)...)
 	cmd.Args[0], cmd.Dir, cmd.SysProcAttr = "box", "/", &syscall.SysProcAttr{Setsid: true}
 	output, err := cmd.StdoutPipe()
 	if err != nil {

@@ -9,7 +9,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/corebox-os/corebox/pkg/model/project"
+	"github.com/corebox-os/corebox/pkg/box/projectdir"
 	"github.com/corebox-os/corebox/pkg/testbed/need"
 )
 
@@ -32,7 +32,7 @@ func TestWhoseAProcessIs(t *testing.T) {
 // observe serves some paths in this process.
 func observe(t *testing.T, root string, paths ...string) Observer {
 	need.Root(t)
-	o := Observer{Local: project.Local{Root: root, Group: "shop"}}
+	o := Observer{Local: projectdir.Local{Root: root, Group: "shop"}}
 	ready, ended := make(chan struct{}), make(chan error, 1)
 	go func() { ended <- o.Serve(paths, func(string) Set { return Others }, func() { close(ready) }) }()
 	select {

@@ -19,7 +19,7 @@ import (
 
 // This file stands in for Compose and for the registries.
 
-// TestMain also responds to project.Load, which runs this program as box.
+// TestMain also responds to helpercall.Load, which runs this program as box.
 func TestMain(m *testing.M) {
 	if os.Args[0] == "box" {
 		if err := load(); err != nil {

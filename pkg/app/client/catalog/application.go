@@ -15,6 +15,7 @@ import (
 	"github.com/corebox-os/corebox/pkg/app/rollout"
 	"github.com/corebox-os/corebox/pkg/base/portrange"
 	"github.com/corebox-os/corebox/pkg/model/project"
+	"github.com/corebox-os/corebox/pkg/node/helpercall"
 )
 
 // This file reads an application's project, and describes the states that package plan compares.
@@ -32,7 +33,7 @@ func AskLoader(ctx context.Context, request project.LoadRequest, log io.Writer) 
 		return project.Loaded{}, err
 	}
 	defer func() { _ = spool.Close() }() // it was not written
-	return project.Load(ctx, request, spool, log)
+	return helpercall.Load(ctx, request, spool, log)
 }
 
 // ReadApplication is Read for a Compose project. A new project whose files do not say where it runs gets one node: the given node, if any.

@@ -21,6 +21,7 @@ import (
 	"github.com/corebox-os/corebox/pkg/model/layout"
 	"github.com/corebox-os/corebox/pkg/model/project"
 	"github.com/corebox-os/corebox/pkg/node/config/document"
+	"github.com/corebox-os/corebox/pkg/node/helpercall"
 	"github.com/corebox-os/corebox/pkg/node/provision"
 )
 
@@ -143,10 +144,10 @@ func (c *Catalog) readCompose(ctx context.Context, request project.LoadRequest, 
 	if !s.KeepsGone && !s.buildsNothing { // a list of snapshots needs no secret
 		request.Secrets = c.secretNames(ctx)
 	}
-	loaded, err := project.Load(ctx, request, p.spool, s.Log)
+	loaded, err := helpercall.Load(ctx, request, p.spool, s.Log)
 	if err == nil && loaded.NeedsAuth != "" {
 		request.Auth, request.AuthKnown = c.SecretValue(ctx, loaded.NeedsAuth), true
-		loaded, err = project.Load(ctx, request, p.spool, s.Log)
+		loaded, err = helpercall.Load(ctx, request, p.spool, s.Log)
 	}
 	if err == nil && loaded.Options.Selector == nil {
 		err = checkNoCommentedOptions(loaded.Source)

@@ -14,6 +14,7 @@ import (
 
 	"github.com/corebox-os/corebox/pkg/app/console"
 	"github.com/corebox-os/corebox/pkg/model/project"
+	"github.com/corebox-os/corebox/pkg/node/helpercall"
 )
 
 // CopyVerb is the helper's verb for StartCopy. Its standard streams have the archive, and reportsFD has a Verdict for each note or failure.
@@ -45,7 +46,7 @@ func StartCopy(ctx context.Context, root string, request Copy, log io.Writer) (_
 	}
 	defer func() { _ = theirs.Close() }() // the helper has its own
 	ctx, stop := context.WithCancel(ctx)
-	c := &copier{cmd: project.HelperOnNode(ctx, root, log, CopyVerb, string(text)), reports: reports, stop: stop}
+	c := &copier{cmd: helpercall.HelperOnNode(ctx, root, log, CopyVerb, string(text)), reports: reports, stop: stop}
 	c.cmd.ExtraFiles = []*os.File{theirs}
 	c.cmd.Cancel = func() error { return errors.Join(c.cmd.Process.Signal(syscall.SIGTERM), c.Close(), c.output.Close()) }
 	c.WriteCloser, err = c.cmd.StdinPipe()

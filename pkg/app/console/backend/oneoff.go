@@ -6,7 +6,7 @@ import (
 	"io"
 
 	"github.com/corebox-os/corebox/pkg/app/console"
-	"github.com/corebox-os/corebox/pkg/model/project"
+	"github.com/corebox-os/corebox/pkg/node/helpercall"
 )
 
 // OneOffVerb is the helper's verb for CreateOneOff.
@@ -21,5 +21,5 @@ type OneOff struct {
 
 // CreateOneOff leaves the container to be attached and started. The engine removes it when it exits.
 func CreateOneOff(ctx context.Context, root string, o OneOff, log io.Writer) error {
-	return project.Ask(ctx, root, OneOffVerb, o, log)
+	return helpercall.Ask(ctx, root, OneOffVerb, o, log)
 }

@@ -17,7 +17,9 @@ import (
 
 	"github.com/corebox-os/corebox/pkg/app/store/records"
 	"github.com/corebox-os/corebox/pkg/box/entrance"
+	"github.com/corebox-os/corebox/pkg/box/projectdir"
 	"github.com/corebox-os/corebox/pkg/model/project"
+	"github.com/corebox-os/corebox/pkg/node/helpercall"
 )
 
 // This file is a node's side of the moves, backups and restores.
@@ -27,15 +29,15 @@ const longHold = time.Minute
 
 // Settle is called by noded again and again. It ends what a move, a backup or a restore has left of a group on
 // the node, and returns the problem if that takes long. If it reports a release, the caller repairs the group.
-func Settle(ctx context.Context, l project.Local, store clientv3.KV, node string, log io.Writer) (released bool, problem error) {
+func Settle(ctx context.Context, l projectdir.Local, store clientv3.KV, node string, log io.Writer) (released bool, problem error) {
 	if _, err := os.Stat(l.Path(project.JournalFile)); err == nil {
 		isIdle, _ := ifUnlocked(l.Path(project.DataLock), func() error { return nil }) // in doubt its operation goes on
 		if isIdle {
-			err := project.CleanUp(ctx, l, log)
+			err := helpercall.CleanUp(ctx, l, log)
 			return err == nil, err
 		}
 	}
-	if entrance.IsClosed(l) && !slices.Contains(project.GroupsOnTrial(l.Root), l.Group) { // a repair ends its transaction
+	if entrance.IsClosed(l) && !slices.Contains(projectdir.GroupsOnTrial(l.Root), l.Group) { // a repair ends its transaction
 		isIdle, _ := ifUnlocked(l.Path(project.TurnLock), func() error { return nil }) // in doubt a plan is at it
 		return isIdle, nil
 	}
@@ -58,7 +60,7 @@ func Settle(ctx context.Context, l project.Local, store clientv3.KV, node string
 }
 
 // settleMove waits until the move can no longer be stored. Then it releases each service that stays, or that the node has lost.
-func settleMove(ctx context.Context, l project.Local, h project.Hold, store clientv3.KV, node string) (released bool, err error) {
+func settleMove(ctx context.Context, l projectdir.Local, h project.Hold, store clientv3.KV, node string) (released bool, err error) {
 	goal, claim, err := records.ReadGoal(ctx, store, l.Group)
 	if err != nil {
 		return false, errors.New("only a quorum of the store can tell whether they have moved")
@@ -70,7 +72,7 @@ func settleMove(ctx context.Context, l project.Local, h project.Hold, store clie
 	if err != nil {
 		return false, err
 	}
-	isOnTrial := slices.Contains(project.GroupsOnTrial(l.Root), l.Group)
+	isOnTrial := slices.Contains(projectdir.GroupsOnTrial(l.Root), l.Group)
 	rest := slices.DeleteFunc(slices.Clone(h.Services), func(name string) bool {
 		isAssigned := slices.ContainsFunc(a.Services, func(s project.Assigned) bool { return s.Name == name })
 		isGone := !isAssigned && !isOnTrial
@@ -86,7 +88,7 @@ func settleMove(ctx context.Context, l project.Local, h project.Hold, store clie
 }
 
 // IsLocked reports whether a process has locked a file in a group's directory.
-func IsLocked(l project.Local, name string) bool {
+func IsLocked(l projectdir.Local, name string) bool {
 	wasFree, err := ifUnlocked(l.Path(name), func() error { return nil })
 	return !wasFree && err == nil
 }

@@ -14,12 +14,13 @@ import (
 	"github.com/corebox-os/corebox/pkg/app/rollout"
 	"github.com/corebox-os/corebox/pkg/app/store/keys"
 	"github.com/corebox-os/corebox/pkg/app/store/records"
+	"github.com/corebox-os/corebox/pkg/box/projectdir"
 	"github.com/corebox-os/corebox/pkg/cluster/storetest"
 	"github.com/corebox-os/corebox/pkg/model/project"
 )
 
 func TestOnlyTheStoreEndsTheHoldOfAMove(t *testing.T) {
-	store, l := storetest.Start(t).Client(), project.Local{Root: t.TempDir(), Group: "shop"}
+	store, l := storetest.Start(t).Client(), projectdir.Local{Root: t.TempDir(), Group: "shop"}
 	put := func(key, value string) {
 		_, err := store.Put(t.Context(), key, value)
 		require.NoError(t, err)

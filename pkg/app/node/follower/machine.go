@@ -13,6 +13,7 @@ import (
 	"runtime/debug"
 
 	"github.com/corebox-os/corebox/pkg/app/store/records"
+	"github.com/corebox-os/corebox/pkg/box/projectdir"
 	"github.com/corebox-os/corebox/pkg/cluster/local"
 	"github.com/corebox-os/corebox/pkg/model/project"
 	"github.com/corebox-os/corebox/pkg/node/provision"
@@ -114,7 +115,7 @@ func Serve(ctx context.Context, node *provision.Node, in io.Reader, out io.Write
 		}
 		if request.Resume && err == nil {
 			pruneParts(node, request.Project)
-			reply.Kept = project.Local{Root: node.Root, Group: request.Project}.KeptImages()
+			reply.Kept = projectdir.Local{Root: node.Root, Group: request.Project}.KeptImages()
 		}
 	default:
 		return fmt.Errorf("unknown verb %q", request.Verb)

@@ -23,6 +23,7 @@ import (
 	"github.com/corebox-os/corebox/pkg/app/store/records"
 	"github.com/corebox-os/corebox/pkg/base/atomicfile"
 	"github.com/corebox-os/corebox/pkg/box/datarecord"
+	"github.com/corebox-os/corebox/pkg/box/projectdir"
 	"github.com/corebox-os/corebox/pkg/model/layout"
 	"github.com/corebox-os/corebox/pkg/model/project"
 )
@@ -101,10 +102,10 @@ func (p Places) keepDebts(debts datarecord.Groups) error {
 // publish leaves a group as it was while that is on trial, because a revert may take a restore back.
 func (p Places) publish(ctx context.Context, debts, before datarecord.Groups) error {
 	next := datarecord.Groups{}
-	for _, l := range project.Locals(p.Root) {
-		wasOnTrial := slices.Contains(project.GroupsOnTrial(p.Root), l.Group)
+	for _, l := range projectdir.Locals(p.Root) {
+		wasOnTrial := slices.Contains(projectdir.GroupsOnTrial(p.Root), l.Group)
 		group, err := publicRecords(l, debts[l.Group])
-		if err != nil || wasOnTrial || slices.Contains(project.GroupsOnTrial(p.Root), l.Group) { // the planner reports what is damaged
+		if err != nil || wasOnTrial || slices.Contains(projectdir.GroupsOnTrial(p.Root), l.Group) { // the planner reports what is damaged
 			group = before[l.Group]
 		}
 		if len(group) > 0 {
@@ -122,7 +123,7 @@ func (p Places) publish(ctx context.Context, debts, before datarecord.Groups) er
 }
 
 // publicRecords returns the records of the services that the node has, and of any other whose debt it has paid.
-func publicRecords(l project.Local, debts datarecord.Group) (datarecord.Group, error) {
+func publicRecords(l projectdir.Local, debts datarecord.Group) (datarecord.Group, error) {
 	a, err := l.Assignment()
 	if err != nil {
 		return nil, err

@@ -14,6 +14,7 @@ import (
 
 	"github.com/corebox-os/corebox/pkg/app/store/keys"
 	"github.com/corebox-os/corebox/pkg/box/datarecord"
+	"github.com/corebox-os/corebox/pkg/box/projectdir"
 	"github.com/corebox-os/corebox/pkg/cluster/storetest"
 	"github.com/corebox-os/corebox/pkg/model/layout"
 	"github.com/corebox-os/corebox/pkg/model/project"
@@ -22,7 +23,7 @@ import (
 func TestATurnGetsTheDebtsAndPublishesOnlyWhatIsConfirmed(t *testing.T) {
 	ctx, store := t.Context(), storetest.Start(t).Client()
 	p := Places{Root: t.TempDir(), Node: "n1", Store: store, Log: storetest.Quiet(), Lock: &sync.Mutex{}}
-	l := project.Local{Root: p.Root, Group: "shop"}
+	l := projectdir.Local{Root: p.Root, Group: "shop"}
 	put := func(key, value string) {
 		_, err := store.Put(ctx, key, value)
 		require.NoError(t, err)

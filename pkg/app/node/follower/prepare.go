@@ -14,6 +14,7 @@ import (
 	"github.com/corebox-os/corebox/pkg/app/store/groupconfig"
 	"github.com/corebox-os/corebox/pkg/app/store/records"
 	"github.com/corebox-os/corebox/pkg/app/supply"
+	"github.com/corebox-os/corebox/pkg/box/projectdir"
 	"github.com/corebox-os/corebox/pkg/model/project"
 	"github.com/corebox-os/corebox/pkg/node/provision"
 )
@@ -29,7 +30,7 @@ func try(ctx context.Context, node *provision.Node, t provision.Trial, limits ma
 	}
 	var hidden []string // everybody can read why a turn has failed
 	for _, d := range t.Documents {
-		hidden = append(hidden, project.Local{Root: node.Root, Group: d.Group}.Hidden()...)
+		hidden = append(hidden, projectdir.Local{Root: node.Root, Group: d.Group}.Hidden()...)
 	}
 	return errors.New(project.Redact(err.Error(), hidden))
 }
@@ -41,10 +42,10 @@ func isCommitted(root string, r Request) bool {
 		return false
 	}
 	d := r.Trial.Documents[0]
-	if slices.Contains(project.GroupsOnTrial(root), d.Group) {
+	if slices.Contains(projectdir.GroupsOnTrial(root), d.Group) {
 		return false
 	}
-	a, _ := project.Local{Root: root, Group: d.Group}.Assignment() // the trial reports a damaged assignment
+	a, _ := projectdir.Local{Root: root, Group: d.Group}.Assignment() // the trial reports a damaged assignment
 	return a.Document == project.ParseShare(d.Digest).Document && slices.ContainsFunc(a.Services, func(s project.Assigned) bool {
 		return s.Limits.Transaction == r.Limits[d.Group+"/"+s.Name].Transaction
 	})
@@ -54,9 +55,9 @@ func prepareAndTry(ctx context.Context, node *provision.Node, t provision.Trial,
 	began := time.Now()
 	limited, cancel := context.WithTimeout(ctx, t.Timeout)
 	defer cancel()
-	var running []project.Local // the projects that have services now
+	var running []projectdir.Local // the projects that have services now
 	for i, d := range t.Documents {
-		l := project.Local{Root: node.Root, Group: d.Group}
+		l := projectdir.Local{Root: node.Root, Group: d.Group}
 		if a, _ := l.Assignment(); len(a.Services) > 0 { // the trial reports a damaged assignment
 			running = append(running, l)
 		}
@@ -89,7 +90,7 @@ func prepareAndTry(ctx context.Context, node *provision.Node, t provision.Trial,
 // pruneParts follows each turn, so that a node keeps no value that it does not use. After the turn of
 // one project it leaves the others, which may be on trial.
 func pruneParts(node *provision.Node, group string) {
-	for _, l := range project.Locals(node.Root) {
+	for _, l := range projectdir.Locals(node.Root) {
 		if group != "" && l.Group != group {
 			continue
 		}
@@ -100,7 +101,7 @@ func pruneParts(node *provision.Node, group string) {
 }
 
 type preparation struct {
-	project.Local
+	projectdir.Local
 	restore  bool
 	limits   map[string]project.Limits  // see Request
 	services map[string]project.Service // by part

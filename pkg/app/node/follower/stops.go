@@ -9,6 +9,7 @@ import (
 
 	"github.com/moby/moby/client"
 
+	"github.com/corebox-os/corebox/pkg/box/projectdir"
 	"github.com/corebox-os/corebox/pkg/cluster/boxconn"
 	"github.com/corebox-os/corebox/pkg/cluster/local"
 	"github.com/corebox-os/corebox/pkg/model/project"
@@ -32,7 +33,7 @@ func (p *preparation) withoutSidecars(services []project.Assigned) []project.Ass
 
 // checkStopped fails while a service runs that the node no longer has. A restore succeeds whatever
 // happens to the containers, and the coordinator would then start that service's successor.
-func checkStopped(ctx context.Context, l project.Local) error {
+func checkStopped(ctx context.Context, l projectdir.Local) error {
 	a, err := l.Assignment()
 	if err != nil {
 		return err

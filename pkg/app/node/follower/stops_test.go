@@ -12,11 +12,12 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/corebox-os/corebox/pkg/box/projectdir"
 	"github.com/corebox-os/corebox/pkg/model/project"
 )
 
 func TestATurnThatStopsAServiceStopsItsSidecars(t *testing.T) {
-	p := &preparation{Local: project.Local{Root: t.TempDir(), Group: "shop"}, services: map[string]project.Service{}}
+	p := &preparation{Local: projectdir.Local{Root: t.TempDir(), Group: "shop"}, services: map[string]project.Service{}}
 	require.NoError(t, os.MkdirAll(p.PartPath(""), 0o700))
 	var before project.Assignment
 	for _, s := range [][2]string{
@@ -49,6 +50,6 @@ func TestARestoreFailsWhileARemovedServiceRuns(t *testing.T) {
 		text, err := json.Marshal(project.Assignment{Services: []project.Assigned{{Name: assigned}}})
 		require.NoError(t, err)
 		require.NoError(t, os.WriteFile(assignment, text, 0o644))
-		require.Equal(t, stopped, checkStopped(t.Context(), project.Local{Root: root, Group: "shop"}) == nil)
+		require.Equal(t, stopped, checkStopped(t.Context(), projectdir.Local{Root: root, Group: "shop"}) == nil)
 	}
 }

@@ -21,6 +21,7 @@ import (
 	clientv3 "go.etcd.io/etcd/client/v3"
 
 	"github.com/corebox-os/corebox/pkg/base/clock"
+	"github.com/corebox-os/corebox/pkg/box/projectdir"
 	"github.com/corebox-os/corebox/pkg/box/rehearsal"
 	"github.com/corebox-os/corebox/pkg/cluster/local"
 	"github.com/corebox-os/corebox/pkg/model/finding"
@@ -75,8 +76,8 @@ func Run(ctx context.Context, c Config) error {
 	return nil
 }
 
-func (c Config) project() project.Local {
-	return project.Local{Root: string(c.Root), Group: project.ProxyGroup}
+func (c Config) project() projectdir.Local {
+	return projectdir.Local{Root: string(c.Root), Group: project.ProxyGroup}
 }
 
 func (c Config) assignedPart() string {

@@ -16,6 +16,7 @@ import (
 	"github.com/moby/moby/client"
 
 	"github.com/corebox-os/corebox/pkg/app/census"
+	"github.com/corebox-os/corebox/pkg/box/projectdir"
 	"github.com/corebox-os/corebox/pkg/cluster/boxconn"
 	"github.com/corebox-os/corebox/pkg/model/condition"
 	"github.com/corebox-os/corebox/pkg/model/finding"
@@ -84,17 +85,17 @@ func (w *Watch) DeadUnits(ctx context.Context, now time.Time) (dead []finding.Fi
 
 // Compare looks at the containers, and publishes the verdicts on the locks. It never starts boxd.
 func (w *Watch) Compare(ctx context.Context, now time.Time) (Comparison, error) {
-	onTrial := project.GroupsOnTrial(string(w.Root))
+	onTrial := projectdir.GroupsOnTrial(string(w.Root))
 	wants, failures := w.census.Wants()
 	w.sight.want(wants)
 	facts, err := w.facts(ctx, len(wants) > 0, now)
 	if err != nil {
 		return Comparison{}, errors.Join(err, w.publishLocks(withoutEngine(wants)))
 	}
-	c := Comparison{Findings: condition.Compare(wants, facts), OnTrial: slices.Concat(onTrial, project.GroupsOnTrial(string(w.Root)))}
-	locals := project.Locals(string(w.Root))
+	c := Comparison{Findings: condition.Compare(wants, facts), OnTrial: slices.Concat(onTrial, projectdir.GroupsOnTrial(string(w.Root)))}
+	locals := projectdir.Locals(string(w.Root))
 	c.Findings = slices.DeleteFunc(c.Findings, func(f condition.Finding) bool { // a container can have such labels from its image
-		return f.Want.Group != "" && !slices.Contains(locals, project.Local{Root: string(w.Root), Group: f.Want.Group})
+		return f.Want.Group != "" && !slices.Contains(locals, projectdir.Local{Root: string(w.Root), Group: f.Want.Group})
 	})
 	c.Findings = append(c.Findings, w.findLoops(wants, facts, now)...)
 	w.sight.isInDoubt = len(c.Findings)+len(c.OnTrial) > 0 // not every step of a recovery has an event

@@ -9,6 +9,7 @@ import (
 	"github.com/moby/moby/client"
 
 	"github.com/corebox-os/corebox/pkg/base/cadence"
+	"github.com/corebox-os/corebox/pkg/box/projectdir"
 	"github.com/corebox-os/corebox/pkg/cluster/boxconn"
 	"github.com/corebox-os/corebox/pkg/model/project"
 )
@@ -16,7 +17,7 @@ import (
 // FollowEngine calls changed after each event that concerns a group, until ctx ends. It never starts boxd.
 func (w *Watch) FollowEngine(ctx context.Context, changed func()) {
 	for {
-		if len(project.Locals(string(w.Root))) > 0 && boxconn.Runs(w.Root) {
+		if len(projectdir.Locals(string(w.Root))) > 0 && boxconn.Runs(w.Root) {
 			_ = w.withEngine(func(boxd *client.Client) error { return w.follow(ctx, boxd, changed) }) // Compare reports an engine that fails
 		}
 		if !cadence.Wait(ctx, 2*time.Second) {

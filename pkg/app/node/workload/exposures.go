@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"github.com/corebox-os/corebox/pkg/app/exposure"
+	"github.com/corebox-os/corebox/pkg/box/projectdir"
 	"github.com/corebox-os/corebox/pkg/model/finding"
 	"github.com/corebox-os/corebox/pkg/model/project"
 )
@@ -21,7 +22,7 @@ type Exposures struct {
 func (e *Exposures) Find() []finding.Finding {
 	known := map[string][]finding.Finding{}
 	var ports, others []finding.Finding
-	for _, l := range project.Locals(e.Root) {
+	for _, l := range projectdir.Locals(e.Root) {
 		a, _ := l.Assignment() // the census reports what is damaged
 		key := l.Group
 		for _, assigned := range a.Services {
@@ -46,7 +47,7 @@ func (e *Exposures) Find() []finding.Finding {
 	return append(ports, finding.Limit(others, "applications", "%d more applications are not isolated until their next deploy")...)
 }
 
-func readExposures(l project.Local, assigned []project.Assigned) (_ []finding.Finding, isComplete bool) {
+func readExposures(l projectdir.Local, assigned []project.Assigned) (_ []finding.Finding, isComplete bool) {
 	var services []project.Service
 	for _, each := range assigned {
 		if s, err := l.Part(each.Part); err == nil {

@@ -9,6 +9,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/corebox-os/corebox/pkg/app/exposure"
+	"github.com/corebox-os/corebox/pkg/box/projectdir"
 	"github.com/corebox-os/corebox/pkg/model/project"
 	"github.com/corebox-os/corebox/pkg/testbed/projecttest"
 )
@@ -18,7 +19,7 @@ func TestANodeReportsAnExposureUntilADeployClosesIt(t *testing.T) {
 	assign := func(group, part string, s project.Service) (lines []string) {
 		plain, err := json.Marshal(s)
 		require.NoError(t, err)
-		require.NoError(t, project.Local{Root: e.Root, Group: group}.StorePart(part, project.Pack(plain), nil))
+		require.NoError(t, projectdir.Local{Root: e.Root, Group: group}.StorePart(part, project.Pack(plain), nil))
 		text, err := json.Marshal(project.Assignment{Services: []project.Assigned{{Name: s.Name, Part: part}}})
 		require.NoError(t, err)
 		file := filepath.Join(e.Root, project.AssignmentPath(group))

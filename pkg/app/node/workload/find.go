@@ -9,6 +9,7 @@ import (
 	"github.com/moby/moby/api/types/container"
 
 	"github.com/corebox-os/corebox/pkg/base/drainer"
+	"github.com/corebox-os/corebox/pkg/box/projectdir"
 	"github.com/corebox-os/corebox/pkg/model/project"
 	"github.com/corebox-os/corebox/pkg/model/service"
 )
@@ -116,7 +117,7 @@ func (n Node) isOfStoppedService(labels map[string]string) bool {
 	if !isDeployed(labels) {
 		return false
 	}
-	l := project.Local{Root: string(n.Root), Group: labels[project.GroupLabel]}
+	l := projectdir.Local{Root: string(n.Root), Group: labels[project.GroupLabel]}
 	a, _ := l.Assignment() // the restart reports what cannot be read
 	return slices.ContainsFunc(a.Services, func(assigned project.Assigned) bool {
 		if assigned.Name != labels[serviceLabel] {

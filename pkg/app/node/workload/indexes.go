@@ -3,13 +3,13 @@ package workload
 import (
 	"slices"
 
+	"github.com/corebox-os/corebox/pkg/box/projectdir"
 	"github.com/corebox-os/corebox/pkg/model/condition"
 	"github.com/corebox-os/corebox/pkg/model/finding"
-	"github.com/corebox-os/corebox/pkg/model/project"
 )
 
 // brokenIndexes returns a finding for each wanted service whose indexes a deploy has left unchecked or broken.
-func brokenIndexes(locals []project.Local, wants []condition.Want, onTrial []string) (all []finding.Finding) {
+func brokenIndexes(locals []projectdir.Local, wants []condition.Want, onTrial []string) (all []finding.Finding) {
 	for _, l := range locals {
 		for service, indexes := range l.Indexes() {
 			isWanted := slices.ContainsFunc(wants, func(w condition.Want) bool { return w.Group == l.Group && w.Service == service })

@@ -37,7 +37,7 @@ func withoutEngine(wants []condition.Want) (findings []condition.Finding) {
 	return findings
 }
 
-// publishLocks writes what project.JudgeLock reads.
+// publishLocks writes what projectdir.JudgeLock reads.
 func (w *Watch) publishLocks(findings []condition.Finding) error {
 	verdicts, name := judgeLocks(findings), w.Root.Path(project.LocksFile)
 	if len(verdicts) == 0 {

@@ -11,6 +11,7 @@ import (
 	"github.com/moby/moby/api/types/container"
 
 	"github.com/corebox-os/corebox/pkg/app/neighbours"
+	"github.com/corebox-os/corebox/pkg/box/projectdir"
 	"github.com/corebox-os/corebox/pkg/model/finding"
 	"github.com/corebox-os/corebox/pkg/model/project"
 )
@@ -39,7 +40,7 @@ func (w *Watch) members(containers []container.InspectResponse) neighbours.Node 
 		return m
 	}
 	var all neighbours.Node
-	for _, l := range project.Locals(string(w.Root)) {
+	for _, l := range projectdir.Locals(string(w.Root)) {
 		a, _ := l.Assignment() // the census reports what is damaged
 		for _, assigned := range a.Services {
 			all = append(all, describe(l.Group+"/"+assigned.Part, func() project.Member {

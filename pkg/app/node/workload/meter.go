@@ -11,6 +11,7 @@ import (
 	"github.com/moby/moby/client"
 
 	"github.com/corebox-os/corebox/pkg/base/clock"
+	"github.com/corebox-os/corebox/pkg/box/projectdir"
 	"github.com/corebox-os/corebox/pkg/cluster/boxconn"
 	"github.com/corebox-os/corebox/pkg/model/condition"
 	"github.com/corebox-os/corebox/pkg/model/project"
@@ -95,7 +96,7 @@ func usageBetween(before, now map[string]reading) map[serviceID]project.Usage {
 
 // read leaves out what it cannot read. The node's health reports an engine that fails.
 func (m *Meter) read(ctx context.Context, label string) map[string]reading {
-	if !boxconn.Runs(m.Root) || len(project.Locals(string(m.Root))) == 0 {
+	if !boxconn.Runs(m.Root) || len(projectdir.Locals(string(m.Root))) == 0 {
 		return nil
 	}
 	ctx, cancel := context.WithTimeout(ctx, sampleInterval)

@@ -5,13 +5,13 @@ import (
 	"time"
 
 	"github.com/corebox-os/corebox/pkg/box/entrance"
+	"github.com/corebox-os/corebox/pkg/box/projectdir"
 	"github.com/corebox-os/corebox/pkg/model/condition"
 	"github.com/corebox-os/corebox/pkg/model/finding"
-	"github.com/corebox-os/corebox/pkg/model/project"
 )
 
 // lateOutcomes returns a warning for each wanted group whose failed upgrade has not gone back completely, if no deploy could say so.
-func lateOutcomes(locals []project.Local, wants []condition.Want, now time.Time) (all []finding.Finding) {
+func lateOutcomes(locals []projectdir.Local, wants []condition.Want, now time.Time) (all []finding.Finding) {
 	for _, l := range locals {
 		sentence := entrance.LateOutcome(l, now)
 		if sentence != "" && slices.ContainsFunc(wants, func(w condition.Want) bool { return w.Group == l.Group }) {

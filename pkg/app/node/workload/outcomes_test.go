@@ -8,14 +8,14 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/corebox-os/corebox/pkg/box/entrance"
+	"github.com/corebox-os/corebox/pkg/box/projectdir"
 	"github.com/corebox-os/corebox/pkg/model/condition"
 	"github.com/corebox-os/corebox/pkg/model/finding"
-	"github.com/corebox-os/corebox/pkg/model/project"
 )
 
 func TestALateOutcomeIsAWarningForADay(t *testing.T) {
 	const sentence = `the node cannot tell who has changed "/srv/in/report"`
-	locals, wants := []project.Local{{Root: t.TempDir(), Group: "shop"}}, []condition.Want{{Group: "shop", Service: "web"}}
+	locals, wants := []projectdir.Local{{Root: t.TempDir(), Group: "shop"}}, []condition.Want{{Group: "shop", Service: "web"}}
 	require.Empty(t, lateOutcomes(locals, wants, time.Now()))
 	require.NoError(t, os.MkdirAll(locals[0].Path(), 0o700))
 	require.NoError(t, entrance.SetLateOutcome(locals[0], sentence))

@@ -8,9 +8,9 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/corebox-os/corebox/pkg/box/projectdir"
 	"github.com/corebox-os/corebox/pkg/cluster/local"
 	"github.com/corebox-os/corebox/pkg/model/condition"
-	"github.com/corebox-os/corebox/pkg/model/project"
 )
 
 func TestARepairThatFailsIsRepeatedLessOften(t *testing.T) {
@@ -59,11 +59,11 @@ func TestOneComparisonDrivesRepairHealthAndLocks(t *testing.T) {
 	root := t.TempDir()
 	w := NewWatch(Node{Root: local.Root(root)})
 	require.NoError(t, w.publishLocks(c.Findings))
-	cannotStart, _ := project.JudgeLock(root, "a")
+	cannotStart, _ := projectdir.JudgeLock(root, "a")
 	require.EqualError(t, cannotStart, "service worker has no container")
-	_, broken := project.JudgeLock(root, "b")
+	_, broken := projectdir.JudgeLock(root, "b")
 	require.EqualError(t, broken, "service proxy is unhealthy")
-	require.NoError(t, errors.Join(project.JudgeLock(root, "c")))
+	require.NoError(t, errors.Join(projectdir.JudgeLock(root, "c")))
 	require.NoError(t, w.publishLocks(nil))
-	require.NoError(t, errors.Join(project.JudgeLock(root, "a")))
+	require.NoError(t, errors.Join(projectdir.JudgeLock(root, "a")))
 }

@@ -18,6 +18,7 @@ import (
 	"github.com/corebox-os/corebox/pkg/base/drainer"
 	"github.com/corebox-os/corebox/pkg/model/condition"
 	"github.com/corebox-os/corebox/pkg/model/project"
+	"github.com/corebox-os/corebox/pkg/node/helpercall"
 )
 
 // settle is how long a workload must stay healthy after its restart. A program that rejects its
@@ -170,7 +171,7 @@ func (n Node) Restart(ctx context.Context, s Set, settling Settling) error {
 }
 
 func (n Node) restart(ctx context.Context, s Set) error {
-	if err := project.AwaitRestartable(ctx, string(n.Root), os.Stderr, s.Units...); err != nil {
+	if err := helpercall.AwaitRestartable(ctx, string(n.Root), os.Stderr, s.Units...); err != nil {
 		return err
 	}
 	for _, unit := range s.Units {
@@ -211,7 +212,7 @@ func (n Node) RestartContainers(ctx context.Context, names []string, skipsIdle b
 		}
 	}
 	for group, own := range deployed {
-		if err := (project.Restart{Group: group, Containers: own, SkipsIdle: skipsIdle}).Run(ctx, string(n.Root), os.Stderr); err != nil {
+		if err := helpercall.RunRestart(ctx, string(n.Root), project.Restart{Group: group, Containers: own, SkipsIdle: skipsIdle}, os.Stderr); err != nil {
 			return err
 		}
 	}

@@ -16,6 +16,7 @@ import (
 
 	"github.com/corebox-os/corebox/pkg/app/census"
 	"github.com/corebox-os/corebox/pkg/base/atomicfile"
+	"github.com/corebox-os/corebox/pkg/box/projectdir"
 	"github.com/corebox-os/corebox/pkg/model/finding"
 	"github.com/corebox-os/corebox/pkg/model/project"
 )
@@ -125,7 +126,7 @@ func describeCrash(cause string) string {
 
 // crashedContainers is for an application. A start by hand resets a container's count of restarts.
 func (n Node) crashedContainers(ctx context.Context, s Soak) (crashes []finding.Finding, err error) {
-	a, err := project.Local{Root: string(n.Root), Group: s.Group}.Assignment()
+	a, err := projectdir.Local{Root: string(n.Root), Group: s.Group}.Assignment()
 	if err != nil || len(a.Services) == 0 {
 		return nil, err
 	}

@@ -6,6 +6,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/corebox-os/corebox/pkg/box/projectdir"
 	"github.com/corebox-os/corebox/pkg/model/condition"
 	"github.com/corebox-os/corebox/pkg/model/project"
 )
@@ -20,7 +21,7 @@ type trial struct {
 // trialStart is zero unless a group is on trial.
 func (n Node) trialStart(group string) time.Time {
 	info, err := os.Stat(n.Root.Path(project.AssignmentPath(group)))
-	if err != nil || !slices.Contains(project.GroupsOnTrial(string(n.Root)), group) {
+	if err != nil || !slices.Contains(projectdir.GroupsOnTrial(string(n.Root)), group) {
 		return time.Time{}
 	}
 	return info.ModTime()

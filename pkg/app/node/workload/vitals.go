@@ -12,6 +12,7 @@ import (
 
 	"github.com/corebox-os/corebox/pkg/app/census"
 	"github.com/corebox-os/corebox/pkg/box/entrance"
+	"github.com/corebox-os/corebox/pkg/box/projectdir"
 	"github.com/corebox-os/corebox/pkg/model/condition"
 	"github.com/corebox-os/corebox/pkg/model/finding"
 	"github.com/corebox-os/corebox/pkg/model/project"
@@ -19,7 +20,7 @@ import (
 
 // Vitals returns what the services of a group do on the node, without their usage.
 func (n Node) Vitals(ctx context.Context, group string) (all []project.Vitals, err error) {
-	l := project.Local{Root: string(n.Root), Group: group}
+	l := projectdir.Local{Root: string(n.Root), Group: group}
 	a, err := l.Assignment()
 	if err != nil || len(a.Services) == 0 {
 		return nil, err
@@ -62,7 +63,7 @@ func (n Node) Vitals(ctx context.Context, group string) (all []project.Vitals, e
 }
 
 // lastRun judges a migration whose containers a revert or a prune has removed.
-func lastRun(l project.Local, migration string) (_ project.State, problem string) {
+func lastRun(l projectdir.Local, migration string) (_ project.State, problem string) {
 	remains, err := l.Remains()
 	switch {
 	case err != nil:

@@ -19,6 +19,7 @@ import (
 	"github.com/moby/moby/client"
 
 	"github.com/corebox-os/corebox/pkg/base/systemd"
+	"github.com/corebox-os/corebox/pkg/box/projectdir"
 	"github.com/corebox-os/corebox/pkg/cluster/boxconn"
 	"github.com/corebox-os/corebox/pkg/cluster/local"
 	"github.com/corebox-os/corebox/pkg/model/condition"
@@ -93,7 +94,7 @@ func (n Node) showUnits(ctx context.Context, names []string) (units []unit, err 
 		u.hasJob, u.requires = p["Job"] != "", strings.Fields(p["Requires"])
 		wasSkipped := p["ConditionResult"] == "no" && p["ConditionTimestampMonotonic"] != "0"
 		u.barred = wasSkipped && strings.Contains(p["DropInPaths"], "/"+lockfile.DropIn)
-		u.standsBy = project.UnitStandsBy(string(n.Root), p["DropInPaths"])
+		u.standsBy = projectdir.UnitStandsBy(string(n.Root), p["DropInPaths"])
 		if u.state == "failed" && u.standsBy {
 			u.state = "inactive"
 		}

@@ -12,6 +12,7 @@ import (
 
 	"github.com/corebox-os/corebox/pkg/app/reconcile/spec"
 	"github.com/corebox-os/corebox/pkg/app/reconcile/state"
+	"github.com/corebox-os/corebox/pkg/box/projectdir"
 	"github.com/corebox-os/corebox/pkg/model/condition"
 	"github.com/corebox-os/corebox/pkg/model/project"
 )
@@ -43,7 +44,7 @@ func service(name string, mounts ...string) spec.Service {
 
 func trialOf(services ...spec.Service) *state.Facts {
 	return &state.Facts{
-		Request: spec.Request{Document: "new", Services: services}, Local: project.Local{Group: "shop"},
+		Request: spec.Request{Document: "new", Services: services}, Local: projectdir.Local{Group: "shop"},
 		Record: state.Record{}.Clone(), Donor: state.Record{}.Clone(), Written: map[string]bool{}, Neighbours: map[string]state.Neighbour{},
 	}
 }

@@ -22,8 +22,8 @@ import (
 	"github.com/corebox-os/corebox/pkg/app/reconcile/execute"
 	"github.com/corebox-os/corebox/pkg/app/reconcile/observe"
 	"github.com/corebox-os/corebox/pkg/app/reconcile/state"
+	"github.com/corebox-os/corebox/pkg/box/projectdir"
 	"github.com/corebox-os/corebox/pkg/cluster/local"
-	"github.com/corebox-os/corebox/pkg/model/project"
 )
 
 // An Engine acts on one project, for one goroutine.
@@ -38,7 +38,7 @@ type Engine struct {
 }
 
 // New does not yet connect to the engine.
-func New(docker command.Cli, l project.Local) *Engine {
+func New(docker command.Cli, l projectdir.Local) *Engine {
 	observer := observe.Observer{Local: l, Engine: docker.Client(), Last: new(census.Inspections)}
 	return &Engine{Observer: observer, docker: docker, redactors: local.Root(l.Root).Redactors(), preStart: map[string]bool{}}
 }

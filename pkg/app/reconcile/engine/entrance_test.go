@@ -16,13 +16,13 @@ import (
 
 	"github.com/corebox-os/corebox/pkg/app/reconcile/observe"
 	"github.com/corebox-os/corebox/pkg/box/entrance"
+	"github.com/corebox-os/corebox/pkg/box/projectdir"
 	"github.com/corebox-os/corebox/pkg/model/condition"
-	"github.com/corebox-os/corebox/pkg/model/project"
 )
 
 // A doorman is a boxd that notes the states that it is asked to apply.
 type doorman struct {
-	local project.Local
+	local projectdir.Local
 
 	sync.Mutex
 	oneOffs []container.Summary
@@ -45,7 +45,7 @@ func (d *doorman) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 }
 
 func newDoorman(t *testing.T) (*doorman, *Engine) {
-	d := &doorman{local: project.Local{Root: t.TempDir(), Group: "shop"}}
+	d := &doorman{local: projectdir.Local{Root: t.TempDir(), Group: "shop"}}
 	require.NoError(t, os.MkdirAll(d.local.Path(), 0o755))
 	server := httptest.NewServer(d)
 	t.Cleanup(server.Close)

@@ -9,6 +9,7 @@ import (
 	"github.com/moby/moby/client"
 
 	"github.com/corebox-os/corebox/pkg/app/reconcile/spec"
+	"github.com/corebox-os/corebox/pkg/box/projectdir"
 	"github.com/corebox-os/corebox/pkg/model/project"
 )
 
@@ -26,9 +27,9 @@ func (e *Engine) RemoveImage(ctx context.Context, name string) error {
 
 // otherUser returns another group that has a definition with an image, or "". A deploy stores its definitions BEFORE it pulls
 // their images, and records the images only when its trial begins.
-func otherUser(own project.Local, image string) string {
+func otherUser(own projectdir.Local, image string) string {
 	isSame := func(other project.Image) bool { return spec.Image{Name: image}.Is(spec.Image{Name: other.Pinned}) }
-	for _, l := range project.Locals(own.Root) {
+	for _, l := range projectdir.Locals(own.Root) {
 		entries, _ := os.ReadDir(l.PartPath("")) // a group may have none
 		for _, entry := range entries {
 			s, err := l.Part(entry.Name())

@@ -6,12 +6,13 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/corebox-os/corebox/pkg/app/reconcile/spec"
+	"github.com/corebox-os/corebox/pkg/box/projectdir"
 	"github.com/corebox-os/corebox/pkg/model/project"
 )
 
 func TestAnImageStaysForADeployThatHasOnlyPulledIt(t *testing.T) {
 	root := t.TempDir()
-	shop, blog := project.Local{Root: root, Group: "shop"}, project.Local{Root: root, Group: "blog"}
+	shop, blog := projectdir.Local{Root: root, Group: "shop"}, projectdir.Local{Root: root, Group: "blog"}
 	part := project.Pack(spec.Encode(project.Service{Images: []project.Image{{Pinned: "web:2@sha256:1"}}}))
 	require.NoError(t, blog.StorePart("web", part, nil))
 	require.Equal(t, "blog", otherUser(shop, "web:latest@sha256:1"))

@@ -10,6 +10,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"github.com/corebox-os/corebox/pkg/box/projectdir"
 	"github.com/corebox-os/corebox/pkg/model/project"
 )
 
@@ -120,5 +121,5 @@ func (e *Engine) Fence(ctx context.Context, service string) (lift func(), err er
 
 // IsOnTrial reports whether the project's assignment may still be reverted.
 func (e *Engine) IsOnTrial() bool {
-	return slices.Contains(project.GroupsOnTrial(e.Local.Root), e.Local.Group)
+	return slices.Contains(projectdir.GroupsOnTrial(e.Local.Root), e.Local.Group)
 }

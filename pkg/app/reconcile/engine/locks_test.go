@@ -8,11 +8,11 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/corebox-os/corebox/pkg/app/reconcile/observe"
-	"github.com/corebox-os/corebox/pkg/model/project"
+	"github.com/corebox-os/corebox/pkg/box/projectdir"
 )
 
 func TestARestartGetsItsTurnOnlyWhileATrialSleeps(t *testing.T) {
-	observer := observe.Observer{Local: project.Local{Root: t.TempDir(), Group: "shop"}}
+	observer := observe.Observer{Local: projectdir.Local{Root: t.TempDir(), Group: "shop"}}
 	trial, restart := &Engine{Observer: observer}, &Engine{Observer: observer}
 	ended, end := context.WithCancel(t.Context())
 	end()

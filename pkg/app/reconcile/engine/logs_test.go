@@ -10,11 +10,12 @@ import (
 
 	"github.com/corebox-os/corebox/pkg/app/reconcile/observe"
 	"github.com/corebox-os/corebox/pkg/app/servicelog"
+	"github.com/corebox-os/corebox/pkg/box/projectdir"
 	"github.com/corebox-os/corebox/pkg/model/project"
 )
 
 func TestRenamedServicesDoNotGrowTheLogs(t *testing.T) {
-	l := project.Local{Root: t.TempDir(), Group: "shop"}
+	l := projectdir.Local{Root: t.TempDir(), Group: "shop"}
 	e := &Engine{Observer: observe.Observer{Local: l}}
 	names := []string{"db", "web"}
 	for i := range formerServices + 3 {

@@ -15,6 +15,7 @@ import (
 	"github.com/corebox-os/corebox/pkg/app/reconcile/shipping"
 	"github.com/corebox-os/corebox/pkg/app/reconcile/spec"
 	"github.com/corebox-os/corebox/pkg/app/reconcile/state"
+	"github.com/corebox-os/corebox/pkg/box/projectdir"
 	"github.com/corebox-os/corebox/pkg/model/project"
 	"github.com/corebox-os/corebox/pkg/testbed/projecttest"
 )
@@ -22,12 +23,12 @@ import (
 // A site is a node with a real disk and no engine. Its tests take files and mounts through observe, plan and delivery.
 type site struct {
 	t        *testing.T
-	l        project.Local
+	l        projectdir.Local
 	document string
 }
 
 func newSite(t *testing.T) site {
-	s := site{t, project.Local{Root: t.TempDir(), Group: "shop"}, "document"}
+	s := site{t, projectdir.Local{Root: t.TempDir(), Group: "shop"}, "document"}
 	require.NoError(t, os.MkdirAll(s.l.Path(), 0o700))
 	return s
 }

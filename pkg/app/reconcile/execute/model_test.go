@@ -17,6 +17,7 @@ import (
 	"github.com/corebox-os/corebox/pkg/app/reconcile/state"
 	"github.com/corebox-os/corebox/pkg/box/datarecord"
 	"github.com/corebox-os/corebox/pkg/box/httpprobe"
+	"github.com/corebox-os/corebox/pkg/box/projectdir"
 	"github.com/corebox-os/corebox/pkg/model/condition"
 	"github.com/corebox-os/corebox/pkg/model/project"
 )
@@ -182,7 +183,7 @@ func (n *node) Observe(ctx context.Context, r spec.Request) (*state.Facts, error
 		return nil, err
 	}
 	f := &state.Facts{
-		Status: status, Request: r, Local: project.Local{Group: cmp.Or(n.group, "shop")}, Record: n.record.Clone(), Hold: n.hold, IsDefined: n.isDefined, Unreadable: n.damage,
+		Status: status, Request: r, Local: projectdir.Local{Group: cmp.Or(n.group, "shop")}, Record: n.record.Clone(), Hold: n.hold, IsDefined: n.isDefined, Unreadable: n.damage,
 		Others:  state.Containers{{Name: "other-db-1", Project: "other", IsActive: true, Mounts: []spec.Place{placeAt("/data", foreignVolume)}}},
 		Written: map[string]bool{}, Stamps: map[string]string{}, Parts: map[string]spec.Service{}, Debts: n.debts,
 		Disks: map[string]datarecord.Disk{secondDisk: n.look(secondDisk)},

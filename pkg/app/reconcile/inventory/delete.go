@@ -17,13 +17,14 @@ import (
 	"github.com/corebox-os/corebox/pkg/app/reconcile/state"
 	"github.com/corebox-os/corebox/pkg/app/servicelog"
 	"github.com/corebox-os/corebox/pkg/base/drainer"
+	"github.com/corebox-os/corebox/pkg/box/projectdir"
 	"github.com/corebox-os/corebox/pkg/model/project"
 )
 
 // Delete removes some leftovers of a project, or none if one of the paths is no leftover. The caller has both locks of the project.
-func Delete(ctx context.Context, boxd client.APIClient, l project.Local, paths []string) error {
+func Delete(ctx context.Context, boxd client.APIClient, l projectdir.Local, paths []string) error {
 	isBusy := observe.Exists(l.Path(project.HoldFile)) || observe.Exists(l.Path(project.JournalFile))
-	if isBusy || len(project.GroupsOnTrial(l.Root)) > 0 { // the revert of any project may need the data
+	if isBusy || len(projectdir.GroupsOnTrial(l.Root)) > 0 { // the revert of any project may need the data
 		return errors.New("a deploy, a move or a restore is under way; try again when it has ended")
 	}
 	s, err := take(ctx, boxd, l.Root)
@@ -51,7 +52,7 @@ func Delete(ctx context.Context, boxd client.APIClient, l project.Local, paths [
 }
 
 // deleteLogs deletes the stored logs of the services that have left the node, together with the last of their data.
-func (s *survey) deleteLogs(l project.Local, deleted []item) error {
+func (s *survey) deleteLogs(l projectdir.Local, deleted []item) error {
 	assignment, err := l.Assignment()
 	if err != nil {
 		return err
@@ -72,7 +73,7 @@ func (s *survey) deleteLogs(l project.Local, deleted []item) error {
 
 // removeVolume also removes a per-node volume of a service that has left the node, which boxd guards for as long as it is
 // in the record. A service's only data stays guarded.
-func (s *survey) removeVolume(ctx context.Context, boxd client.APIClient, l project.Local, one item) error {
+func (s *survey) removeVolume(ctx context.Context, boxd client.APIClient, l projectdir.Local, one item) error {
 	_, refusal := boxd.VolumeRemove(ctx, one.volume, client.VolumeRemoveOptions{})
 	if !errdefs.IsPermissionDenied(refusal) {
 		return refusal
@@ -102,7 +103,7 @@ func (s *survey) choose(group string, paths []string) (chosen []item, err error)
 }
 
 // forget lets a service that comes back start anew. Otherwise the node would take its data for lost.
-func (s *survey) forget(l project.Local, gone item) error {
+func (s *survey) forget(l projectdir.Local, gone item) error {
 	record := s.records[l.Group]
 	for name, d := range record.Data {
 		d.Places = state.Without(d.Places, func(p spec.Place) bool { return s.itemAt(l.Group, p).Path == gone.Path })

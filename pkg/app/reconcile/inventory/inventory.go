@@ -29,6 +29,7 @@ import (
 	"github.com/corebox-os/corebox/pkg/app/reconcile/spec"
 	"github.com/corebox-os/corebox/pkg/app/reconcile/state"
 	"github.com/corebox-os/corebox/pkg/app/runs"
+	"github.com/corebox-os/corebox/pkg/box/projectdir"
 	"github.com/corebox-os/corebox/pkg/model/condition"
 	"github.com/corebox-os/corebox/pkg/model/project"
 )
@@ -124,7 +125,7 @@ func take(ctx context.Context, boxd client.APIClient, root string) (*survey, err
 	if err := s.readEngine(ctx, boxd); err != nil {
 		return nil, err
 	}
-	for _, l := range project.Locals(root) {
+	for _, l := range projectdir.Locals(root) {
 		if err := s.readProject(ctx, l); err != nil {
 			return nil, err
 		}
@@ -171,7 +172,7 @@ func (s *survey) readEngine(ctx context.Context, boxd client.APIClient) (err err
 	return nil
 }
 
-func (s *survey) readProject(ctx context.Context, l project.Local) error {
+func (s *survey) readProject(ctx context.Context, l projectdir.Local) error {
 	f, err := observe.Places(ctx, l, s.volumes)
 	if err != nil {
 		return err

@@ -17,6 +17,7 @@ import (
 	"github.com/corebox-os/corebox/pkg/app/reconcile/observe"
 	"github.com/corebox-os/corebox/pkg/app/reconcile/spec"
 	"github.com/corebox-os/corebox/pkg/app/reconcile/state"
+	"github.com/corebox-os/corebox/pkg/box/projectdir"
 	"github.com/corebox-os/corebox/pkg/model/condition"
 	"github.com/corebox-os/corebox/pkg/model/project"
 	"github.com/corebox-os/corebox/pkg/testbed/fsynctest"
@@ -26,7 +27,7 @@ import (
 type node struct {
 	client.APIClient
 	t          *testing.T
-	l          project.Local
+	l          projectdir.Local
 	volumes    []volume.Volume
 	containers []container.Summary
 	layer      int64 // what each container has written to itself
@@ -53,7 +54,7 @@ func (n *node) path(name string) string { return filepath.Join(n.l.Root, "volume
 
 // newNode has data in each kind of place. The service db is assigned and has no container, and the service old is gone.
 func newNode(t *testing.T) *node {
-	n := &node{t: t, l: project.Local{Root: observe.RealPath(t.TempDir()), Group: "shop"}}
+	n := &node{t: t, l: projectdir.Local{Root: observe.RealPath(t.TempDir()), Group: "shop"}}
 	for name, owner := range map[string]string{"declared": "shop", "kept": "shop", "borrowed": "shop", "left": "shop", "foreign": "blog"} {
 		fsynctest.Write(t, n.path(name), "rows")
 		n.volumes = append(n.volumes, volume.Volume{Name: name, Mountpoint: n.path(name), Labels: map[string]string{projectLabel: owner}})
@@ -136,7 +137,7 @@ func TestADeletionTakesOnlyTheNamedLeftovers(t *testing.T) {
 
 func TestNothingIsALeftoverWhileAProjectCannotBeRead(t *testing.T) {
 	n := newNode(t)
-	fsynctest.Write(t, project.Local{Root: n.l.Root, Group: "blog"}.Path(), "places.db={")
+	fsynctest.Write(t, projectdir.Local{Root: n.l.Root, Group: "blog"}.Path(), "places.db={")
 	require.ErrorContains(t, Delete(t.Context(), n, n.l, []string{n.path("left")}), "cannot read")
 	require.DirExists(t, n.path("left"))
 }

@@ -17,6 +17,7 @@ import (
 	"github.com/corebox-os/corebox/pkg/app/reconcile/spec"
 	"github.com/corebox-os/corebox/pkg/app/reconcile/state"
 	"github.com/corebox-os/corebox/pkg/base/size"
+	"github.com/corebox-os/corebox/pkg/box/projectdir"
 	"github.com/corebox-os/corebox/pkg/model/condition"
 	"github.com/corebox-os/corebox/pkg/model/project"
 )
@@ -87,7 +88,7 @@ func isOfKernel(source string) bool {
 }
 
 // containerData returns what the services of one group seem to keep in their containers. Replicas are added up.
-func (s *survey) containerData(ctx context.Context, boxd client.APIClient, l project.Local) (all []project.Stored, err error) {
+func (s *survey) containerData(ctx context.Context, boxd client.APIClient, l projectdir.Local) (all []project.Stored, err error) {
 	for _, c := range s.containers {
 		if c.Labels[project.GroupLabel] != l.Group || c.Labels[api.OneoffLabel] == "True" {
 			continue
@@ -120,7 +121,7 @@ func (s *survey) containerData(ctx context.Context, boxd client.APIClient, l pro
 }
 
 // InContainers names the data that some services of a group seem to keep in their containers, by service.
-func InContainers(ctx context.Context, boxd client.APIClient, l project.Local, services []string) (map[string][]string, error) {
+func InContainers(ctx context.Context, boxd client.APIClient, l projectdir.Local, services []string) (map[string][]string, error) {
 	list, err := boxd.ContainerList(ctx, client.ContainerListOptions{All: true, Filters: client.Filters{}.Add("label", project.GroupLabel+"="+l.Group)})
 	if err != nil {
 		return nil, fmt.Errorf("cannot list the containers: %w", err)

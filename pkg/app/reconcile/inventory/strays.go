@@ -17,6 +17,7 @@ import (
 	"github.com/corebox-os/corebox/pkg/app/reconcile/state"
 	"github.com/corebox-os/corebox/pkg/app/runs"
 	"github.com/corebox-os/corebox/pkg/base/atomicfile"
+	"github.com/corebox-os/corebox/pkg/box/projectdir"
 	"github.com/corebox-os/corebox/pkg/model/project"
 )
 
@@ -42,7 +43,7 @@ func StraysOf(c *state.Container, nextTargets []string, isThorough bool) Strays 
 }
 
 // Keep returns the directory that has the strays of a stopped container from now on, or "" if there are none. It may be repeated.
-func (s Strays) Keep(ctx context.Context, l project.Local, inspected container.InspectResponse) (string, error) {
+func (s Strays) Keep(ctx context.Context, l projectdir.Local, inspected container.InspectResponse) (string, error) {
 	files := containerfs.Of(inspected, s.container.Mounts)
 	var targets []string
 	for _, target := range s.newTargets {
@@ -73,12 +74,14 @@ func (s Strays) Keep(ctx context.Context, l project.Local, inspected container.I
 	return dir, atomicfile.SyncAll(dir)
 }
 
-func straysPath(l project.Local, c *state.Container) string {
+func straysPath(l projectdir.Local, c *state.Container) string {
 	return l.Path(straysDir, fmt.Sprintf("%s.%.12s", c.Service, c.ID))
 }
 
 // ForgetStrays deletes what Keep has kept of a container that comes back, and so has those files itself.
-func ForgetStrays(l project.Local, c *state.Container) error { return os.RemoveAll(straysPath(l, c)) }
+func ForgetStrays(l projectdir.Local, c *state.Container) error {
+	return os.RemoveAll(straysPath(l, c))
+}
 
 // addStrays lists what Keep has kept of a project. While its service is assigned, that may have what the data in use lacks.
 func (s *survey) addStrays(f *state.Facts) {

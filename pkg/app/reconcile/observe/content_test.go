@@ -10,6 +10,7 @@ import (
 
 	"github.com/corebox-os/corebox/pkg/app/reconcile/spec"
 	"github.com/corebox-os/corebox/pkg/app/reconcile/state"
+	"github.com/corebox-os/corebox/pkg/box/projectdir"
 	"github.com/corebox-os/corebox/pkg/model/project"
 	"github.com/corebox-os/corebox/pkg/testbed/fsynctest"
 )
@@ -35,7 +36,7 @@ func TestInDoubtAPlaceHasData(t *testing.T) {
 		"one that cannot be read": {"", full + "/sub/rows/below", nil, true},
 		"only a mount point":      {"", mounted, nil, false},
 	} {
-		v, err := Observer{Local: project.Local{Root: t.TempDir(), Group: "shop"}}.look(t.Context(), spec.Request{})
+		v, err := Observer{Local: projectdir.Local{Root: t.TempDir(), Group: "shop"}}.look(t.Context(), spec.Request{})
 		require.NoError(t, err)
 		v.Volumes["v"] = state.Volume{Resource: spec.Resource{Options: c.options}, Mountpoint: c.dir}
 		p := v.locate(spec.Place{Target: "/data", Source: c.dir, Volume: c.volume})
@@ -68,7 +69,7 @@ func TestARenameTakesACededDirectoryThatEqualsTheProjects(t *testing.T) {
 	fsynctest.Write(t, dir, "photo=cat")
 	s := spec.Service{Service: &project.Service{Name: "web", Files: []project.File{{Path: "project/uploads/photo", Data: []byte("cat")}}}}
 	s.Consent.Adopt, s.Mounts = "old", []spec.Mount{{Place: spec.Place{Target: "/uploads", Shipped: "project/uploads"}}}
-	v, err := Observer{Local: project.Local{Root: t.TempDir(), Group: "shop"}}.look(t.Context(), spec.Request{Services: []spec.Service{s}})
+	v, err := Observer{Local: projectdir.Local{Root: t.TempDir(), Group: "shop"}}.look(t.Context(), spec.Request{Services: []spec.Service{s}})
 	require.NoError(t, err)
 	v.Donor.Data = map[string]state.Data{"web": {Places: []spec.Place{v.locate(spec.Place{Target: "/uploads", Source: dir})}}}
 	v.inspectData()

@@ -12,7 +12,7 @@ import (
 
 	"github.com/corebox-os/corebox/pkg/app/census"
 	"github.com/corebox-os/corebox/pkg/app/reconcile/spec"
-	"github.com/corebox-os/corebox/pkg/model/project"
+	"github.com/corebox-os/corebox/pkg/box/projectdir"
 )
 
 // A countingEngine has one container for each service, whose ID is the service's name.
@@ -47,7 +47,7 @@ func TestALookWithAFocusInspectsWhatHasChanged(t *testing.T) {
 	for i := range 30 {
 		boxd.states[fmt.Sprint("s", i)] = container.StateRunning
 	}
-	observer := Observer{Local: project.Local{Root: t.TempDir(), Group: "shop"}, Engine: boxd, Last: new(census.Inspections)}
+	observer := Observer{Local: projectdir.Local{Root: t.TempDir(), Group: "shop"}, Engine: boxd, Last: new(census.Inspections)}
 	look := func(focus string) []string {
 		boxd.inspected = nil
 		status, err := observer.Status(t.Context(), spec.Request{Focus: focus})

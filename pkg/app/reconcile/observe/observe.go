@@ -30,6 +30,7 @@ import (
 	"github.com/corebox-os/corebox/pkg/box/datarecord"
 	"github.com/corebox-os/corebox/pkg/box/hostpath"
 	"github.com/corebox-os/corebox/pkg/box/hostport"
+	"github.com/corebox-os/corebox/pkg/box/projectdir"
 	"github.com/corebox-os/corebox/pkg/login/lockout/survey"
 	"github.com/corebox-os/corebox/pkg/model/condition"
 	"github.com/corebox-os/corebox/pkg/model/project"
@@ -37,14 +38,14 @@ import (
 
 // An Observer looks at one project.
 type Observer struct {
-	Local project.Local
+	Local projectdir.Local
 	// Engine is nil on a node that has never had a container, so that nobody starts boxd to ask.
 	Engine client.APIClient
 	Last   *census.Inspections
 }
 
 // Request reads the services of an assignment.
-func Request(l project.Local, a project.Assignment, purpose spec.Purpose) (spec.Request, error) {
+func Request(l projectdir.Local, a project.Assignment, purpose spec.Purpose) (spec.Request, error) {
 	r := spec.Request{Purpose: purpose, Document: a.Document, Partial: a.Partial}
 	for _, assigned := range a.Services {
 		part, err := l.Service(assigned.Part)
@@ -60,7 +61,7 @@ func Request(l project.Local, a project.Assignment, purpose spec.Purpose) (spec.
 }
 
 // Assigned is Request for the assignment that the node has now.
-func Assigned(l project.Local, purpose spec.Purpose) (spec.Request, error) {
+func Assigned(l projectdir.Local, purpose spec.Purpose) (spec.Request, error) {
 	a, err := l.Assignment()
 	if err != nil {
 		return spec.Request{}, err
@@ -69,7 +70,7 @@ func Assigned(l project.Local, purpose spec.Purpose) (spec.Request, error) {
 }
 
 // Preview returns the request that the turn for an outline would have.
-func Preview(l project.Local, o project.Outline) (spec.Request, error) {
+func Preview(l projectdir.Local, o project.Outline) (spec.Request, error) {
 	r := spec.Request{Purpose: spec.Trial, Document: o.Document, Preview: true, Leaving: map[string]project.Consent{}}
 	a, err := l.Assignment()
 	if err != nil {
@@ -168,7 +169,7 @@ func (o Observer) Observe(ctx context.Context, r spec.Request) (*state.Facts, er
 }
 
 // Places returns only the assigned services of a project and its record, with their places found on the node.
-func Places(ctx context.Context, l project.Local, volumes map[string]state.Volume) (*state.Facts, error) {
+func Places(ctx context.Context, l projectdir.Local, volumes map[string]state.Volume) (*state.Facts, error) {
 	request, err := Assigned(l, spec.Repair)
 	if err != nil {
 		return nil, err
@@ -182,7 +183,7 @@ func Places(ctx context.Context, l project.Local, volumes map[string]state.Volum
 }
 
 // load reads the record of any group, and finds its places on the node.
-func (v observation) load(l project.Local) (state.Record, error) {
+func (v observation) load(l projectdir.Local) (state.Record, error) {
 	asData := func(p spec.Place) spec.Place {
 		p = v.locate(p)
 		p.IsSystem = p.IsSystem && isSpecial(p.Path) // release 0.5.0 has recorded sockets too
@@ -220,7 +221,7 @@ func (v observation) readState() {
 	for _, s := range v.Services {
 		v.Booted[s.Name] = v.Purpose == spec.Boot && Exists(BootMark(v.Local, s.Name))
 	}
-	for _, l := range project.Locals(v.Local.Root) {
+	for _, l := range projectdir.Locals(v.Local.Root) {
 		if l == v.Local {
 			continue
 		}
@@ -242,7 +243,7 @@ func (v observation) adopts(name string) bool {
 }
 
 // BootMark returns the file that says that a service has been started in this boot.
-func BootMark(l project.Local, service string) string {
+func BootMark(l projectdir.Local, service string) string {
 	return filepath.Join(l.Root, project.RunDir, l.Group+"."+service)
 }
 

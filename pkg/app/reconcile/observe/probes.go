@@ -22,6 +22,7 @@ import (
 	"github.com/corebox-os/corebox/pkg/app/reconcile/state"
 	"github.com/corebox-os/corebox/pkg/box/entrance"
 	"github.com/corebox-os/corebox/pkg/box/httpprobe"
+	"github.com/corebox-os/corebox/pkg/box/projectdir"
 	"github.com/corebox-os/corebox/pkg/cluster/local"
 	"github.com/corebox-os/corebox/pkg/model/project"
 	discovery "github.com/corebox-os/corebox/pkg/model/service"
@@ -186,7 +187,7 @@ func (o Observer) output(ctx context.Context, c *state.Container, lines int, unt
 
 // Redact is for a text that may have a container's output. That can have the cluster's secrets,
 // and parts or other spellings of a value.
-func Redact(l project.Local, text string) string {
+func Redact(l projectdir.Local, text string) string {
 	if text == "" { // which is not worth reading all definitions
 		return ""
 	}
@@ -194,7 +195,7 @@ func Redact(l project.Local, text string) string {
 }
 
 // Redactor returns Redact for many texts, with the values that the node has now.
-func Redactor(l project.Local) func(string) string {
+func Redactor(l projectdir.Local) func(string) string {
 	secrets, hidden := local.Root(l.Root).SecretRedactor(), l.Hidden()
 	return func(text string) string { return project.Redact(secrets.Replace(text), hidden) }
 }

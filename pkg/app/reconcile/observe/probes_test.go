@@ -8,12 +8,13 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/corebox-os/corebox/pkg/app/reconcile/spec"
+	"github.com/corebox-os/corebox/pkg/box/projectdir"
 	"github.com/corebox-os/corebox/pkg/cluster/local"
 	"github.com/corebox-os/corebox/pkg/model/project"
 )
 
 func TestAContainersOutputLosesSecretsAndPasswords(t *testing.T) {
-	l := project.Local{Root: t.TempDir(), Group: "shop"}
+	l := projectdir.Local{Root: t.TempDir(), Group: "shop"}
 	for name, data := range map[string][]byte{
 		l.PartPath("web"): project.Pack(spec.Encode(project.Service{Hidden: []string{"postgres://shop:in-a-url@db/shop", "1234"}})),
 		filepath.Join(l.Root, local.SecretsDir, "key"): []byte("of-the-cluster\n"),

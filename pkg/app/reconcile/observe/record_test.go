@@ -8,11 +8,11 @@ import (
 
 	"github.com/corebox-os/corebox/pkg/app/reconcile/spec"
 	"github.com/corebox-os/corebox/pkg/app/reconcile/state"
-	"github.com/corebox-os/corebox/pkg/model/project"
+	"github.com/corebox-os/corebox/pkg/box/projectdir"
 )
 
 func TestThePlacesFromBeforeATransactionAreFoundOnTheNode(t *testing.T) {
-	l := project.Local{Root: t.TempDir(), Group: "shop"}
+	l := projectdir.Local{Root: t.TempDir(), Group: "shop"}
 	require.NoError(t, os.MkdirAll(l.Path(), 0o700))
 	r, err := state.Load(l)
 	require.NoError(t, err)

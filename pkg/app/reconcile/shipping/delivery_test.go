@@ -13,12 +13,13 @@ import (
 
 	"github.com/corebox-os/corebox/pkg/app/reconcile/spec"
 	"github.com/corebox-os/corebox/pkg/app/reconcile/state"
+	"github.com/corebox-os/corebox/pkg/box/projectdir"
 	"github.com/corebox-os/corebox/pkg/model/project"
 	"github.com/corebox-os/corebox/pkg/testbed/fsynctest"
 )
 
 // ship delivers a directory whose files are given as NAME=CONTENT.
-func ship(l project.Local, files ...string) error {
+func ship(l projectdir.Local, files ...string) error {
 	s := spec.Service{Service: &project.Service{Files: []project.File{{Path: "conf", Mode: fs.ModeDir | 0o755}}}}
 	for _, file := range files {
 		name, content, _ := strings.Cut(file, "=")
@@ -27,12 +28,12 @@ func ship(l project.Local, files ...string) error {
 	return Deliver(factsOf(l, s), s, nil)
 }
 
-func factsOf(l project.Local, services ...spec.Service) *state.Facts {
+func factsOf(l projectdir.Local, services ...spec.Service) *state.Facts {
 	return &state.Facts{Local: l, Request: spec.Request{Services: services}}
 }
 
 func TestWhatAServiceWroteOutlastsRevisions(t *testing.T) {
-	l := project.Local{Root: t.TempDir(), Group: "shop"}
+	l := projectdir.Local{Root: t.TempDir(), Group: "shop"}
 	dir := l.Path(project.FilesDir, "conf")
 	has := func(want string) {
 		t.Helper()
@@ -60,7 +61,7 @@ func TestWhatAServiceWroteOutlastsRevisions(t *testing.T) {
 }
 
 func TestAServiceThatComesBackFindsItsFiles(t *testing.T) {
-	l := project.Local{Root: t.TempDir(), Group: "shop"}
+	l := projectdir.Local{Root: t.TempDir(), Group: "shop"}
 	db, log := l.Path(project.FilesDir, "conf/db"), l.Path(project.FilesDir, "conf/db-wal")
 	has := func(after, want string) {
 		t.Helper()
@@ -91,7 +92,7 @@ func TestAServiceThatComesBackFindsItsFiles(t *testing.T) {
 }
 
 func TestARevertRepairsADeliveryThatWasCutShort(t *testing.T) {
-	l := project.Local{Root: t.TempDir(), Group: "shop"}
+	l := projectdir.Local{Root: t.TempDir(), Group: "shop"}
 	require.NoError(t, ship(l, "changed=good", "removed=good"))
 	require.NoError(t, os.WriteFile(l.Path(project.FilesDir, "conf/obstacle"), nil, 0o600))
 	if ship(l, "changed=bad", "obstacle/file=") == nil {
@@ -106,7 +107,7 @@ func TestARevertRepairsADeliveryThatWasCutShort(t *testing.T) {
 }
 
 func TestADirectoryStaysWhileItIsMounted(t *testing.T) {
-	l := project.Local{Root: t.TempDir(), Group: "shop"}
+	l := projectdir.Local{Root: t.TempDir(), Group: "shop"}
 	require.NoError(t, ship(l))
 	// The next revision is from a checkout, which has no empty directories.
 	s := spec.Service{Service: &project.Service{Definition: project.NewDefinition(map[string]json.RawMessage{"volumes": []byte(`[{"source": "./files/conf"}]`)})}}
@@ -116,7 +117,7 @@ func TestADirectoryStaysWhileItIsMounted(t *testing.T) {
 }
 
 func TestAContainersLinkLeadsNoFileOutOfTheProject(t *testing.T) {
-	l, outside := project.Local{Root: t.TempDir(), Group: "shop"}, t.TempDir()
+	l, outside := projectdir.Local{Root: t.TempDir(), Group: "shop"}, t.TempDir()
 	require.NoError(t, ship(l))
 	require.NoError(t, os.Symlink(outside, l.Path(project.FilesDir, "conf/sub")))
 	err := ship(l, "sub/file=x")
@@ -146,7 +147,7 @@ func TestOnlyAFileThatIsAsItWasDeliveredIsRemoved(t *testing.T) {
 
 func TestReceiptsAreStoredOnlyWhenTheirFilesAreOnTheDisk(t *testing.T) {
 	fsynctest.Check(t, func(dir string) func() error {
-		l := project.Local{Root: dir, Group: "shop"}
+		l := projectdir.Local{Root: dir, Group: "shop"}
 		require.NoError(t, os.MkdirAll(l.Path(project.FilesDir), 0o700))
 		fsynctest.Write(t, l.Path(), intentFile)
 		return func() error { return (&ledger{local: l}).store(nil) }
@@ -158,14 +159,14 @@ func TestReceiptsAreStoredOnlyWhenTheirFilesAreOnTheDisk(t *testing.T) {
 }
 
 func TestAnUpdateThatHasEndedLeavesNoIntents(t *testing.T) {
-	l := project.Local{Root: t.TempDir(), Group: "shop"}
+	l := projectdir.Local{Root: t.TempDir(), Group: "shop"}
 	fsynctest.Write(t, l.Path(), intentFile+" "+project.FilesDir+"/file")
 	require.NoError(t, (&ledger{local: l}).store(nil))
 	require.NoFileExists(t, l.Path(intentFile))
 }
 
 func TestADirectoryThatIsOnlyReadFollowsItsMode(t *testing.T) {
-	l := project.Local{Root: t.TempDir(), Group: "shop"}
+	l := projectdir.Local{Root: t.TempDir(), Group: "shop"}
 	for _, mode := range []fs.FileMode{0o755, 0o700, 0o755} {
 		s := spec.Service{Service: &project.Service{Files: []project.File{{Path: "conf", Mode: fs.ModeDir | mode}}}}
 		require.NoError(t, Deliver(factsOf(l, s), s, nil))

@@ -13,6 +13,7 @@ import (
 	"github.com/corebox-os/corebox/pkg/app/reconcile/spec"
 	"github.com/corebox-os/corebox/pkg/app/reconcile/state"
 	"github.com/corebox-os/corebox/pkg/base/atomicfile"
+	"github.com/corebox-os/corebox/pkg/box/projectdir"
 	"github.com/corebox-os/corebox/pkg/model/project"
 )
 
@@ -31,7 +32,7 @@ const archivedSuffix = " archived"
 
 // A ledger tells what deliveries have written from what services have. Its maps go by the names of the files.
 type ledger struct {
-	local project.Local
+	local projectdir.Local
 	// delivered has the receipts: the fingerprint of each file as it was last written.
 	delivered map[string]string
 	adopted   map[string]string // see findAdopted
@@ -55,7 +56,7 @@ type withholding struct {
 	Document string `json:"document,omitempty"` // that has released it
 }
 
-func readLedger(l project.Local) (*ledger, error) {
+func readLedger(l projectdir.Local) (*ledger, error) {
 	all := &ledger{local: l}
 	err := cmp.Or(
 		readMap(l, receiptFile, &all.delivered), readMap(l, intentFile, &all.intents), readMap(l, replacedFile, &all.replaced),
@@ -67,7 +68,7 @@ func readLedger(l project.Local) (*ledger, error) {
 	return all, err
 }
 
-func readMap[V any](l project.Local, name string, into *map[string]V) error {
+func readMap[V any](l projectdir.Local, name string, into *map[string]V) error {
 	*into = map[string]V{}
 	return state.Read(l, name, into)
 }

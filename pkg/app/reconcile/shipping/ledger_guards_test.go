@@ -6,11 +6,11 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/corebox-os/corebox/pkg/model/project"
+	"github.com/corebox-os/corebox/pkg/box/projectdir"
 )
 
 func TestTheReceiptOfAFileFromAnArchiveIsReadAsRelease080StoresIt(t *testing.T) {
-	local := project.Local{Root: t.TempDir(), Group: "shop"}
+	local := projectdir.Local{Root: t.TempDir(), Group: "shop"}
 	require.NoError(t, os.MkdirAll(local.Path(), 0o700))
 	require.NoError(t, os.WriteFile(local.Path(receiptFile), []byte(`{"a": "1 archived", "b": "2"}`), 0o600))
 	l, err := readLedger(local)

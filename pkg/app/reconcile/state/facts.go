@@ -14,6 +14,7 @@ import (
 
 	"github.com/corebox-os/corebox/pkg/app/reconcile/spec"
 	"github.com/corebox-os/corebox/pkg/box/datarecord"
+	"github.com/corebox-os/corebox/pkg/box/projectdir"
 	"github.com/corebox-os/corebox/pkg/login/lockout"
 	"github.com/corebox-os/corebox/pkg/model/condition"
 	"github.com/corebox-os/corebox/pkg/model/project"
@@ -32,7 +33,7 @@ type Facts struct {
 	Status
 	// Request has its services with their mounts and the IDs of their images.
 	spec.Request
-	Local     project.Local
+	Local     projectdir.Local
 	IsDefined bool // the node has a compose.yaml of the group
 
 	Record   Record // up to date with the containers

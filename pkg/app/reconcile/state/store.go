@@ -14,6 +14,7 @@ import (
 
 	"github.com/corebox-os/corebox/pkg/app/reconcile/spec"
 	"github.com/corebox-os/corebox/pkg/base/atomicfile"
+	"github.com/corebox-os/corebox/pkg/box/projectdir"
 	"github.com/corebox-os/corebox/pkg/model/project"
 )
 
@@ -39,7 +40,7 @@ func (e UnreadableError) Error() string {
 }
 
 // Read decodes a file of a project's directory. A missing file leaves the value as it is.
-func Read[T any](l project.Local, name string, into *T) error {
+func Read[T any](l projectdir.Local, name string, into *T) error {
 	text, err := os.ReadFile(l.Path(name))
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil
@@ -54,7 +55,7 @@ func Read[T any](l project.Local, name string, into *T) error {
 }
 
 // Write leaves a file that has this content already, so that a node with a full disk can boot.
-func Write(l project.Local, name string, text []byte) error {
+func Write(l projectdir.Local, name string, text []byte) error {
 	if old, err := os.ReadFile(l.Path(name)); err == nil && bytes.Equal(old, text) {
 		return nil
 	}
@@ -62,7 +63,7 @@ func Write(l project.Local, name string, text []byte) error {
 }
 
 // Load returns an empty record for a project that the node has never had. With an error it returns what it could read.
-func Load(l project.Local) (Record, error) {
+func Load(l projectdir.Local) (Record, error) {
 	r := Record{Version: version}
 	failure := Read(l, project.StateFile, &r)
 	if r.Version != version {
@@ -76,7 +77,7 @@ func Load(l project.Local) (Record, error) {
 	return r, failure
 }
 
-func readEach[T Data | Volumes](l project.Local, prefix string, into map[string]T) error {
+func readEach[T Data | Volumes](l projectdir.Local, prefix string, into map[string]T) error {
 	entries, err := os.ReadDir(l.Path())
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil
@@ -115,12 +116,12 @@ func (r Record) files() map[string]string {
 
 // Save writes what has changed since Load. The caller has project.TurnLock. Each file is replaced atomically,
 // and nothing that depends on a change begins before all are.
-func (r Record) Save(l project.Local) error { return r.save(l, r.files()) }
+func (r Record) Save(l projectdir.Local) error { return r.save(l, r.files()) }
 
 // SaveData writes only where the services keep their data. It needs no lock, because the next observation corrects that.
-func (r Record) SaveData(l project.Local) error { return r.save(l, r.dataFiles()) }
+func (r Record) SaveData(l projectdir.Local) error { return r.save(l, r.dataFiles()) }
 
-func (r Record) save(l project.Local, files map[string]string) error {
+func (r Record) save(l projectdir.Local, files map[string]string) error {
 	for _, name := range slices.Backward(slices.Sorted(maps.Keys(files))) { // anonymous volumes BEFORE the places that count on them
 		if files[name] == r.stored[name] {
 			continue

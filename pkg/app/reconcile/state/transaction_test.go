@@ -7,11 +7,12 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/corebox-os/corebox/pkg/box/projectdir"
 	"github.com/corebox-os/corebox/pkg/model/project"
 )
 
 func TestAnOpenTransactionLeavesWhatABootOfAnEarlierReleaseDeletes(t *testing.T) {
-	l := project.Local{Root: t.TempDir(), Group: "shop"}
+	l := projectdir.Local{Root: t.TempDir(), Group: "shop"}
 	require.NoError(t, os.MkdirAll(l.Path(), 0o700))
 	for _, step := range []TransactionStep{Closing, Trying, RollingBack, Undone} {
 		r, err := Load(l)

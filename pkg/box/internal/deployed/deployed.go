@@ -13,6 +13,7 @@ import (
 	"github.com/moby/moby/api/types/volume"
 
 	"github.com/corebox-os/corebox/pkg/base/drainer"
+	"github.com/corebox-os/corebox/pkg/box/projectdir"
 	"github.com/corebox-os/corebox/pkg/model/project"
 )
 
@@ -31,7 +32,7 @@ type service struct {
 // Read returns the Guard of the node whose files are below root.
 func Read(ctx context.Context, root string) Guard {
 	var g Guard
-	for _, l := range project.Locals(root) {
+	for _, l := range projectdir.Locals(root) {
 		assignment, damage := l.Assignment()
 		for name, part := range servicesOf(l, assignment) {
 			g.services = append(g.services, service{

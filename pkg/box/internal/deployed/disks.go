@@ -8,6 +8,7 @@ import (
 	"github.com/corebox-os/corebox/pkg/box/datarecord"
 	"github.com/corebox-os/corebox/pkg/box/entrance"
 	"github.com/corebox-os/corebox/pkg/box/hostpath"
+	"github.com/corebox-os/corebox/pkg/box/projectdir"
 	"github.com/corebox-os/corebox/pkg/model/project"
 )
 
@@ -17,7 +18,7 @@ var ErrNoDisk = errors.New("its data is not there")
 // CheckDisks fails for a container of a deployed service whose data is owed or going back, or whose disk is not mounted. A restart
 // policy starts containers BEFORE the node has planned anything, and the engine would create the missing directory.
 func CheckDisks(root string, labels map[string]string) error {
-	l, service := project.Local{Root: root, Group: labels[project.GroupLabel]}, labels["com.docker.compose.service"]
+	l, service := projectdir.Local{Root: root, Group: labels[project.GroupLabel]}, labels["com.docker.compose.service"]
 	if l.Group == "" {
 		return nil
 	}

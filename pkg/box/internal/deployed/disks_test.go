@@ -8,11 +8,12 @@ import (
 
 	"github.com/corebox-os/corebox/pkg/box/datarecord"
 	"github.com/corebox-os/corebox/pkg/box/entrance"
+	"github.com/corebox-os/corebox/pkg/box/projectdir"
 	"github.com/corebox-os/corebox/pkg/model/project"
 )
 
 func TestNoContainerOfAServiceStartsWithoutItsDisk(t *testing.T) {
-	l := project.Local{Root: t.TempDir(), Group: "shop"}
+	l := projectdir.Local{Root: t.TempDir(), Group: "shop"}
 	require.NoError(t, os.MkdirAll(l.Path(), 0o700))
 	for service, record := range map[string]string{"db": `{"disks": {"/no/disk/db": "/no/disk"}}`, "web": `{"disks": {"/proc/files": "/proc"}}`, "cache": "{"} {
 		require.NoError(t, os.WriteFile(l.Path(placesPrefix+service), []byte(record), 0o600))
@@ -27,7 +28,7 @@ func TestNoContainerOfAServiceStartsWithoutItsDisk(t *testing.T) {
 }
 
 func TestNoContainerOfAServiceStartsWhileItsDataIsOwed(t *testing.T) {
-	l := project.Local{Root: t.TempDir(), Group: "shop"}
+	l := projectdir.Local{Root: t.TempDir(), Group: "shop"}
 	labels := map[string]string{project.GroupLabel: "shop", "com.docker.compose.service": "db"}
 	require.NoError(t, os.MkdirAll(l.Path(), 0o700))
 	debts := `{"shop": {"db": {"loss": "a", "places": [{"name": "the volume rows", "state": "owed"}]}}}`
@@ -38,7 +39,7 @@ func TestNoContainerOfAServiceStartsWhileItsDataIsOwed(t *testing.T) {
 }
 
 func TestNoContainerStartsWhileItsDataGoesBack(t *testing.T) {
-	l := project.Local{Root: t.TempDir(), Group: "shop"}
+	l := projectdir.Local{Root: t.TempDir(), Group: "shop"}
 	labels := map[string]string{project.GroupLabel: "shop", "com.docker.compose.service": "db"}
 	require.NoError(t, os.MkdirAll(l.Path(), 0o700))
 	for _, end := range []func() error{func() error { return entrance.SetHalted(l, false) }, func() error { return entrance.Write(l, entrance.Open) }} {

@@ -9,6 +9,7 @@ import (
 	"path"
 	"strings"
 
+	"github.com/corebox-os/corebox/pkg/box/projectdir"
 	"github.com/corebox-os/corebox/pkg/model/project"
 )
 
@@ -16,7 +17,7 @@ import (
 const placesPrefix, volumesPrefix = "places.", "volumes."
 
 // servicesOf returns the part of each service, or "" if it is not assigned to the node.
-func servicesOf(l project.Local, a project.Assignment) map[string]string {
+func servicesOf(l projectdir.Local, a project.Assignment) map[string]string {
 	parts := map[string]string{}
 	entries, _ := os.ReadDir(l.Path()) // the files of the assigned ones report it
 	for _, entry := range entries {
@@ -32,7 +33,7 @@ func servicesOf(l project.Local, a project.Assignment) map[string]string {
 	return parts
 }
 
-func recordedVolumes(l project.Local, service string) (names []string, err error) {
+func recordedVolumes(l projectdir.Local, service string) (names []string, err error) {
 	type place struct{ Volume, Source string }
 	record, err := readJSON[struct{ Places []place }](l.Path(placesPrefix + service))
 	for _, p := range record.Places {
@@ -67,7 +68,7 @@ func readJSON[T any](file string) (value T, err error) {
 	return value, nil
 }
 
-func declaredVolumes(l project.Local, part string) (names []string, err error) {
+func declaredVolumes(l projectdir.Local, part string) (names []string, err error) {
 	if part == "" {
 		return nil, nil
 	}

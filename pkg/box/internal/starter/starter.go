@@ -13,6 +13,7 @@ import (
 	"strings"
 
 	"github.com/corebox-os/corebox/pkg/base/systemd"
+	"github.com/corebox-os/corebox/pkg/box/projectdir"
 	"github.com/corebox-os/corebox/pkg/model/project"
 )
 
@@ -55,7 +56,7 @@ func checkApplication(root string, labels map[string]string, destination string)
 	if group == "" || labels[compose+"oneoff"] == "True" {
 		return nil
 	}
-	assignment, err := project.Local{Root: root, Group: group}.Assignment()
+	assignment, err := projectdir.Local{Root: root, Group: group}.Assignment()
 	if err != nil {
 		return err
 	}

@@ -11,7 +11,7 @@ import (
 
 	"github.com/corebox-os/corebox/pkg/app/node/workload"
 	"github.com/corebox-os/corebox/pkg/cluster/local"
-	"github.com/corebox-os/corebox/pkg/model/project"
+	"github.com/corebox-os/corebox/pkg/node/helpercall"
 )
 
 const restartTime = 3 * time.Minute
@@ -30,7 +30,7 @@ type System struct{ Root local.Root }
 func (s System) RestartUnit(ctx context.Context, name string) error {
 	ctx, cancel := context.WithTimeout(ctx, restartTime)
 	defer cancel()
-	if err := project.AwaitRestartable(ctx, string(s.Root), os.Stderr, name); err != nil {
+	if err := helpercall.AwaitRestartable(ctx, string(s.Root), os.Stderr, name); err != nil {
 		return err
 	}
 	state, err := systemctl(ctx, "show", "--property=ActiveState", "--value", name)

@@ -10,7 +10,9 @@ import (
 	"time"
 
 	"github.com/corebox-os/corebox/pkg/app/node/workload"
+	"github.com/corebox-os/corebox/pkg/box/projectdir"
 	"github.com/corebox-os/corebox/pkg/model/project"
+	"github.com/corebox-os/corebox/pkg/node/helpercall"
 )
 
 // handleApplications adds the routes of appctl. Only vitals, data and visits are open to the group's deployers.
@@ -47,7 +49,7 @@ func (s Server) allVitals(ctx context.Context, values url.Values, out *response[
 		return err
 	}
 	defer cancel()
-	groups := project.Locals(string(s.Root))
+	groups := projectdir.Locals(string(s.Root))
 	results, slots := make(chan project.GroupVitals, len(groups)), make(chan struct{}, parallel)
 	for _, l := range groups {
 		go func() {
@@ -85,10 +87,10 @@ func (s Server) deleteLeftovers(ctx context.Context, r *http.Request, out *respo
 }
 
 func (s Server) inventory(ctx context.Context, request project.InventoryRequest, out *response[project.Stored]) error {
-	if len(project.Locals(string(s.Root))) == 0 { // to ask would start boxd
+	if len(projectdir.Locals(string(s.Root))) == 0 { // to ask would start boxd
 		return nil
 	}
-	all, err := project.Inventory(ctx, string(s.Root), request, os.Stderr)
+	all, err := helpercall.Inventory(ctx, string(s.Root), request, os.Stderr)
 	if err != nil {
 		return err
 	}

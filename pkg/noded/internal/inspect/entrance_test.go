@@ -12,12 +12,13 @@ import (
 
 	"github.com/corebox-os/corebox/pkg/app/console"
 	"github.com/corebox-os/corebox/pkg/box/entrance"
+	"github.com/corebox-os/corebox/pkg/box/projectdir"
 	"github.com/corebox-os/corebox/pkg/model/project"
 )
 
 func TestAClosedApplicationHasNoSessions(t *testing.T) {
 	f := newFixture(t, "")
-	shop, assignment := project.Local{Root: string(f.root), Group: "shop"}, f.root.Path(project.AssignmentPath("shop"))
+	shop, assignment := projectdir.Local{Root: string(f.root), Group: "shop"}, f.root.Path(project.AssignmentPath("shop"))
 	for _, dir := range []string{shop.Path(), filepath.Dir(assignment)} {
 		require.NoError(t, os.MkdirAll(dir, 0o755))
 	}

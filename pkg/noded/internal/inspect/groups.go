@@ -16,6 +16,7 @@ import (
 	"github.com/corebox-os/corebox/pkg/cluster/registry"
 	"github.com/corebox-os/corebox/pkg/model/layout"
 	"github.com/corebox-os/corebox/pkg/model/project"
+	"github.com/corebox-os/corebox/pkg/node/helpercall"
 	"github.com/corebox-os/corebox/pkg/node/provision"
 )
 
@@ -79,7 +80,7 @@ func (s Server) foresee(ctx context.Context, r *http.Request, out *response[proj
 		return out.send(project.Problem{Service: last.Unit, Output: s.Root.SecretRedactor().Replace(last.Text)})
 	}
 	outline.Group, outline.NoEngine = r.PathValue("name"), !boxconn.InUse(s.Root)
-	problems, err := project.Foresee(ctx, string(s.Root), outline, os.Stderr)
+	problems, err := helpercall.Foresee(ctx, string(s.Root), outline, os.Stderr)
 	if err == nil {
 		problems, err = s.withOpenedPorts(outline, problems)
 	}

@@ -8,6 +8,7 @@ import (
 
 	"github.com/corebox-os/corebox/pkg/app/servicelog"
 	"github.com/corebox-os/corebox/pkg/box/httpprobe"
+	"github.com/corebox-os/corebox/pkg/box/projectdir"
 	"github.com/corebox-os/corebox/pkg/model/project"
 )
 
@@ -22,8 +23,8 @@ type shown struct {
 // removedEntries includes a service that has left the node only on request, or if its deploy has just failed.
 // After a removal, another application may have taken the project's name.
 func (m *merger) removedEntries(present shown) (entries []entry) {
-	l := project.Local{Root: string(m.Root), Group: m.query.project}
-	if !slices.Contains(project.Locals(l.Root), l) {
+	l := projectdir.Local{Root: string(m.Root), Group: m.query.project}
+	if !slices.Contains(projectdir.Locals(l.Root), l) {
 		return nil
 	}
 	assignment, _ := l.Assignment() // the node's health has what cannot be read

@@ -10,13 +10,14 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/corebox-os/corebox/pkg/app/servicelog"
+	"github.com/corebox-os/corebox/pkg/box/projectdir"
 	"github.com/corebox-os/corebox/pkg/cluster/local"
 	"github.com/corebox-os/corebox/pkg/model/project"
 )
 
 func TestWhichLinesOfRemovedContainersAreShown(t *testing.T) {
 	root := local.Root(t.TempDir())
-	l := project.Local{Root: string(root), Group: "shop"}
+	l := projectdir.Local{Root: string(root), Group: "shop"}
 	for name, text := range map[string]string{project.AssignmentPath("shop"): `{"services":[{"name":"web"}]}`, local.SecretsDir + "/key": "new-canary"} {
 		require.NoError(t, os.MkdirAll(filepath.Dir(root.Path(name)), 0o700))
 		require.NoError(t, os.WriteFile(root.Path(name), []byte(text), 0o600))

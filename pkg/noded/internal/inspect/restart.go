@@ -9,6 +9,7 @@ import (
 
 	"github.com/corebox-os/corebox/pkg/app/client/nodeapi"
 	"github.com/corebox-os/corebox/pkg/app/node/workload"
+	"github.com/corebox-os/corebox/pkg/box/projectdir"
 	"github.com/corebox-os/corebox/pkg/model/project"
 )
 
@@ -83,7 +84,7 @@ func (s Server) announceRestart(ctx context.Context, name, state string, out *re
 		return set, out.send(step{State: "standby"})
 	case len(set.Names()) == 0:
 		group, service, _ := strings.Cut(name, "/")
-		hold := project.Local{Root: string(s.Root), Group: group}.Hold
+		hold := projectdir.Local{Root: string(s.Root), Group: group}.Hold
 		if project.IsName(group) && slices.Contains(hold().Services, service) { // a move or a restore has removed its containers
 			return set, hold().Explain(group, service)
 		}

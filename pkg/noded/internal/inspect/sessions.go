@@ -20,6 +20,7 @@ import (
 	"github.com/corebox-os/corebox/pkg/base/bulk"
 	"github.com/corebox-os/corebox/pkg/base/clock"
 	"github.com/corebox-os/corebox/pkg/box/entrance"
+	"github.com/corebox-os/corebox/pkg/box/projectdir"
 	"github.com/corebox-os/corebox/pkg/cluster/boxconn"
 	"github.com/corebox-os/corebox/pkg/cluster/pki"
 	"github.com/corebox-os/corebox/pkg/cluster/registry"
@@ -90,7 +91,7 @@ func (s Server) serveSession(w http.ResponseWriter, r *http.Request, verb sessio
 	if r.Header.Get("Upgrade") != console.Protocol {
 		return http.StatusUpgradeRequired, fmt.Errorf("this needs the protocol %s", console.Protocol)
 	}
-	l := project.Local{Root: one.root, Group: one.group}
+	l := projectdir.Local{Root: one.root, Group: one.group}
 	a, err := l.Assignment()
 	if err != nil {
 		return http.StatusInternalServerError, err
@@ -141,7 +142,7 @@ func (s Server) serveSession(w http.ResponseWriter, r *http.Request, verb sessio
 
 // endWhenClosed ends a session when an upgrade begins. A closed entrance admits all that comes from the application's own
 // containers, and a failed upgrade would undo what a shell has written from there.
-func endWhenClosed(ctx context.Context, l project.Local, end context.CancelCauseFunc) {
+func endWhenClosed(ctx context.Context, l projectdir.Local, end context.CancelCauseFunc) {
 	for clock.Sleep(ctx, 100*time.Millisecond) {
 		if err := entrance.CheckOpen(l); err != nil {
 			end(err)
@@ -167,7 +168,7 @@ func upgrade(w http.ResponseWriter, protocol string) (net.Conn, error) {
 }
 
 // describe returns a request for the log, without the secrets and the variables that the node knows.
-func (s Server) describe(l project.Local, r console.Request) logrus.Fields {
+func (s Server) describe(l projectdir.Local, r console.Request) logrus.Fields {
 	const longest = 4096
 	secrets, hidden := s.Root.SecretRedactor(), l.Hidden()
 	var words []string

@@ -27,6 +27,7 @@ import (
 	"github.com/corebox-os/corebox/pkg/app/reconcile/observe"
 	"github.com/corebox-os/corebox/pkg/app/reconcile/spec"
 	"github.com/corebox-os/corebox/pkg/app/reconcile/state"
+	"github.com/corebox-os/corebox/pkg/box/projectdir"
 	"github.com/corebox-os/corebox/pkg/model/condition"
 	"github.com/corebox-os/corebox/pkg/model/project"
 )
@@ -44,7 +45,7 @@ func (c SilentCli) Client() client.APIClient { return c.Boxd }
 type Recorder struct {
 	client.APIClient
 	t           *testing.T
-	Local       project.Local
+	Local       projectdir.Local
 	Dir         string // the directory of the data, and of its staged copy
 	Containers  []container.Summary
 	Calls       []string
@@ -54,7 +55,7 @@ type Recorder struct {
 
 // NewRecorder has old data, and new data that is staged.
 func NewRecorder(t *testing.T) *Recorder {
-	r := &Recorder{t: t, Local: project.Local{Root: t.TempDir(), Group: "shop"}, Dir: t.TempDir()}
+	r := &Recorder{t: t, Local: projectdir.Local{Root: t.TempDir(), Group: "shop"}, Dir: t.TempDir()}
 	require.NoError(t, os.MkdirAll(r.Local.Path(), 0o700))
 	write(t, r.Dir, "data/rows=old staging/data/rows=new staging/unused")
 	return r

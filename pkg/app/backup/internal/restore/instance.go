@@ -17,6 +17,7 @@ import (
 	"github.com/corebox-os/corebox/pkg/app/reconcile/engine"
 	"github.com/corebox-os/corebox/pkg/app/reconcile/spec"
 	"github.com/corebox-os/corebox/pkg/app/reconcile/state"
+	"github.com/corebox-os/corebox/pkg/box/projectdir"
 	"github.com/corebox-os/corebox/pkg/model/project"
 )
 
@@ -51,7 +52,7 @@ func spareMemory() (int64, error) {
 // startInstance returns when it is healthy. The caller removes it, also after an error.
 func (r *restorer) startInstance(ctx context.Context, u setup) (*instance, error) {
 	root, err := r.op.Stage(r.op.Local.Path())
-	l := project.Local{Root: root, Group: r.op.Local.Group + cmp.Or(u.suffix, "_restore")} // no group can have that name
+	l := projectdir.Local{Root: root, Group: r.op.Local.Group + cmp.Or(u.suffix, "_restore")} // no group can have that name
 	i := &instance{op: r.op, repo: r.repo, restorer: r, project: r.op.Node.Host(l), setup: u}
 	if err != nil {
 		return i, err

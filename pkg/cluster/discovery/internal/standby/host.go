@@ -16,12 +16,12 @@ import (
 
 	"github.com/corebox-os/corebox/pkg/base/cadence"
 	"github.com/corebox-os/corebox/pkg/base/clock"
+	"github.com/corebox-os/corebox/pkg/box/projectdir"
 	"github.com/corebox-os/corebox/pkg/cluster/discovery/internal/fence"
 	"github.com/corebox-os/corebox/pkg/cluster/discovery/internal/lockqueue"
 	"github.com/corebox-os/corebox/pkg/cluster/registry"
 	"github.com/corebox-os/corebox/pkg/model/layout"
 	"github.com/corebox-os/corebox/pkg/model/lockfile"
-	"github.com/corebox-os/corebox/pkg/model/project"
 )
 
 const (
@@ -195,7 +195,7 @@ func (h *host) startGuard(ctx context.Context) error {
 // watchUnits returns the problem of the units, and why the node would rather not hold the lock.
 func (h *host) watchUnits(ctx context.Context, lock lockfile.Lock) (unfit string, problem error) {
 	files := h.c.files
-	cannotStart, broken := project.JudgeLock(files.Root, files.Name)
+	cannotStart, broken := projectdir.JudgeLock(files.Root, files.Name)
 	checked := time.Duration(h.checked.Load())
 	switch files.Phase() {
 	case fence.Active:

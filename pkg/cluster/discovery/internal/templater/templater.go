@@ -21,7 +21,7 @@ import (
 	"github.com/corebox-os/corebox/pkg/base/atomicfile"
 	"github.com/corebox-os/corebox/pkg/base/owner"
 	"github.com/corebox-os/corebox/pkg/cluster/discovery/internal/probe"
-	"github.com/corebox-os/corebox/pkg/model/project"
+	"github.com/corebox-os/corebox/pkg/node/helpercall"
 	"github.com/corebox-os/corebox/pkg/node/nodedconf"
 	"github.com/corebox-os/corebox/pkg/node/nodedconf/render"
 )
@@ -102,7 +102,7 @@ func (j Job) apply(ctx context.Context, content []byte, log *logrus.Entry) (relo
 	if j.Reload != "" {
 		ctx, cancel := context.WithTimeout(ctx, reloadTimeout)
 		defer cancel()
-		if err := project.AwaitRestartable(ctx, j.Root, os.Stderr, strings.Fields(j.Reload)...); err != nil {
+		if err := helpercall.AwaitRestartable(ctx, j.Root, os.Stderr, strings.Fields(j.Reload)...); err != nil {
 			return true, fmt.Errorf("cannot reload %s: %w", j.Reload, err)
 		}
 		if err := probe.Run(ctx, nil, append([]string{"systemctl", "try-reload-or-restart"}, strings.Fields(j.Reload)...)...); err != nil {

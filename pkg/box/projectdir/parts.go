@@ -1,4 +1,4 @@
-package project
+package projectdir
 
 import (
 	"bytes"
@@ -10,7 +10,11 @@ import (
 	"strings"
 
 	"github.com/corebox-os/corebox/pkg/base/atomicfile"
+	"github.com/corebox-os/corebox/pkg/model/project"
 )
+
+// contentsSuffix ends the name of the file that has the extracted Archive of a part.
+const contentsSuffix = ".files"
 
 // While a service keeps a later image than its part has, PartPath has a stand-in with that image, and the part itself is
 // in originalsDir. Releases up to 0.8.0 have left stand-ins for other reasons too.
@@ -18,12 +22,12 @@ import (
 const originalsDir = "originals"
 
 // Part is Service for a caller that does not need the contents of the files.
-func (l Local) Part(id string) (Service, error) {
+func (l Local) Part(id string) (project.Service, error) {
 	packed, err := l.original(id)
 	if err != nil {
-		return Service{}, err
+		return project.Service{}, err
 	}
-	return ParseService(packed)
+	return project.ParseService(packed)
 }
 
 // original reads the two files in the opposite order of their writing, so it never returns a stand-in.
@@ -40,12 +44,12 @@ func (l Local) original(id string) ([]byte, error) {
 }
 
 // StandIn returns a service with the images that the node runs for a part, maybe without its files.
-func (l Local) StandIn(id string) (Service, error) {
+func (l Local) StandIn(id string) (project.Service, error) {
 	packed, err := os.ReadFile(l.PartPath(id))
 	if err != nil {
-		return Service{}, err
+		return project.Service{}, err
 	}
-	return ParseService(packed)
+	return project.ParseService(packed)
 }
 
 // StorePart takes the contents of the part's Archive, if it has one.
@@ -73,7 +77,7 @@ func (l Local) StorePart(id string, packed, contents []byte) error {
 }
 
 // SetStandIn takes nil for a part that needs none. It writes nothing if nothing changes.
-func (l Local) SetStandIn(id string, s *Service) error {
+func (l Local) SetStandIn(id string, s *project.Service) error {
 	original, err := l.original(id)
 	if err != nil {
 		return err
@@ -81,7 +85,7 @@ func (l Local) SetStandIn(id string, s *Service) error {
 	next := original
 	if s != nil {
 		plain, _ := json.Marshal(s) // it was JSON before
-		next = Pack(plain)
+		next = project.Pack(plain)
 	}
 	if now, err := os.ReadFile(l.PartPath(id)); err != nil || bytes.Equal(now, next) {
 		return err

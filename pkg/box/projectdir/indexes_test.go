@@ -1,4 +1,4 @@
-package project_test
+package projectdir_test
 
 import (
 	"os"
@@ -6,11 +6,12 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/corebox-os/corebox/pkg/box/projectdir"
 	"github.com/corebox-os/corebox/pkg/model/project"
 )
 
 func TestIndexesAreAProblemUntilACheckHasPassed(t *testing.T) {
-	l := project.Local{Root: t.TempDir(), Group: "shop"}
+	l := projectdir.Local{Root: t.TempDir(), Group: "shop"}
 	stored := func(x project.Indexes) (problem, fix string) {
 		require.NoError(t, l.SetIndexes("db", x))
 		require.Equal(t, x, l.Indexes()["db"])

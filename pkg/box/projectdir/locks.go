@@ -1,0 +1,51 @@
+package projectdir
+
+import (
+	"encoding/json"
+	"errors"
+	"os"
+	"path/filepath"
+	"time"
+
+	"github.com/corebox-os/corebox/pkg/model/lockfile"
+	"github.com/corebox-os/corebox/pkg/model/project"
+)
+
+// JudgeLock returns the last LockVerdict. It does not block. A lock that no Compose service has gets nil twice.
+func JudgeLock(root, lock string) (cannotStart, broken error) {
+	var all map[string]project.LockVerdict
+	text, _ := os.ReadFile(filepath.Join(root, project.LocksFile)) // it is missing until the first problem
+	_ = json.Unmarshal(text, &all)
+	if reason := all[lock].CannotStart; reason != "" {
+		cannotStart = errors.New(reason)
+	}
+	if reason := all[lock].Broken; reason != "" {
+		broken = errors.New(reason)
+	}
+	return cannotStart, broken
+}
+
+// HoldsLock reports whether the node with this root directory has the lock.
+func HoldsLock(root, lock string) bool { return !HeldSince(root, lock).IsZero() }
+
+// HeldSince returns the zero time if the node does not have the lock.
+func HeldSince(root, lock string) time.Time {
+	info, err := os.Stat(filepath.Join(root, lockfile.HeldFile(lock)))
+	if err != nil {
+		return time.Time{}
+	}
+	return info.ModTime()
+}
+
+// GroupsOnTrial returns the groups whose assignments may still be reverted. Package provision writes the file.
+func GroupsOnTrial(root string) (groups []string) {
+	var changes []struct{ Path string }
+	text, _ := os.ReadFile(filepath.Join(root, "/var/lib/corebox/config/undo.json")) // it exists only during a trial
+	_ = json.Unmarshal(text, &changes)
+	for _, c := range changes {
+		if group, isAssignment := project.GroupOf(c.Path); isAssignment {
+			groups = append(groups, group)
+		}
+	}
+	return groups
+}
