@@ -16,8 +16,8 @@ import (
 
 	"github.com/corebox-os/corebox/applets/internal/appverb"
 	"github.com/corebox-os/corebox/applets/internal/ctl"
-	"github.com/corebox-os/corebox/applets/internal/fanout"
 	"github.com/corebox-os/corebox/pkg/app/client/apps"
+	"github.com/corebox-os/corebox/pkg/app/client/fanout"
 	"github.com/corebox-os/corebox/pkg/app/rollout"
 	"github.com/corebox-os/corebox/pkg/app/store/records"
 	"github.com/corebox-os/corebox/pkg/cluster/registry"

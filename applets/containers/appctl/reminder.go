@@ -10,7 +10,7 @@ import (
 	"golang.org/x/term"
 
 	"github.com/corebox-os/corebox/applets/internal/ctl"
-	"github.com/corebox-os/corebox/pkg/noded/overview"
+	"github.com/corebox-os/corebox/pkg/app/client/overview"
 )
 
 // This file ends a command with one line if a backup fails, or the OS is overdue for fixes. Nothing else would tell

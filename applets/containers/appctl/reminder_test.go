@@ -9,8 +9,8 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/corebox-os/corebox/pkg/app/client/overview"
 	"github.com/corebox-os/corebox/pkg/base/cli"
-	"github.com/corebox-os/corebox/pkg/noded/overview"
 )
 
 func TestTheReminderSaysWhatTheCommandHasNot(t *testing.T) {

@@ -20,11 +20,11 @@ import (
 	"golang.org/x/term"
 
 	"github.com/corebox-os/corebox/applets/internal/ctl"
-	"github.com/corebox-os/corebox/applets/internal/fanout"
-	"github.com/corebox-os/corebox/applets/internal/progress"
 	"github.com/corebox-os/corebox/applets/internal/repeated"
 	"github.com/corebox-os/corebox/pkg/app/client/apps"
+	"github.com/corebox-os/corebox/pkg/app/client/fanout"
 	"github.com/corebox-os/corebox/pkg/base/cli"
+	"github.com/corebox-os/corebox/pkg/base/progress"
 )
 
 // A Command is one call of appctl or nodectl.

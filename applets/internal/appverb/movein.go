@@ -5,9 +5,9 @@ import (
 
 	ucli "github.com/urfave/cli/v2"
 
-	"github.com/corebox-os/corebox/applets/internal/openssh"
 	"github.com/corebox-os/corebox/pkg/app/client/apps"
 	"github.com/corebox-os/corebox/pkg/base/cli"
+	"github.com/corebox-os/corebox/pkg/base/openssh"
 )
 
 // takeOldHost reads --adopt ssh://[USER@]HOST[:PORT][/PROJECT], and --rehearse.

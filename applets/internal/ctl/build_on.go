@@ -10,7 +10,7 @@ import (
 	ucli "github.com/urfave/cli/v2"
 	clientv3 "go.etcd.io/etcd/client/v3"
 
-	"github.com/corebox-os/corebox/applets/internal/contexts"
+	"github.com/corebox-os/corebox/pkg/cluster/contexts"
 	"github.com/corebox-os/corebox/pkg/cluster/registry"
 )
 

@@ -8,7 +8,7 @@ import (
 
 	ucli "github.com/urfave/cli/v2"
 
-	"github.com/corebox-os/corebox/applets/internal/contexts"
+	"github.com/corebox-os/corebox/pkg/cluster/contexts"
 	"github.com/corebox-os/corebox/pkg/kv/exitcode"
 	"github.com/corebox-os/corebox/pkg/kv/remote"
 )

@@ -12,9 +12,9 @@ import (
 	clientv3 "go.etcd.io/etcd/client/v3"
 
 	"github.com/corebox-os/corebox/applets/internal/ctl"
-	"github.com/corebox-os/corebox/applets/internal/fanout"
 	"github.com/corebox-os/corebox/applets/node/nodectl/internal/opener"
 	"github.com/corebox-os/corebox/pkg/app/client/apps"
+	"github.com/corebox-os/corebox/pkg/app/client/fanout"
 	"github.com/corebox-os/corebox/pkg/base/cli"
 	"github.com/corebox-os/corebox/pkg/noded/dashboard"
 )

@@ -4,7 +4,7 @@ import (
 	ucli "github.com/urfave/cli/v2"
 
 	"github.com/corebox-os/corebox/applets/internal/ctl"
-	"github.com/corebox-os/corebox/applets/node/nodectl/internal/slotdir"
+	"github.com/corebox-os/corebox/pkg/node/slotdir"
 )
 
 // This file has the options with which install and upgrade choose a release.

@@ -11,7 +11,7 @@ import (
 
 	"github.com/corebox-os/corebox/applets/internal/appverb"
 	"github.com/corebox-os/corebox/applets/internal/ctl"
-	"github.com/corebox-os/corebox/applets/internal/fanout"
+	"github.com/corebox-os/corebox/pkg/app/client/fanout"
 	"github.com/corebox-os/corebox/pkg/base/cli"
 )
 

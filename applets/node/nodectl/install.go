@@ -13,14 +13,14 @@ import (
 
 	ucli "github.com/urfave/cli/v2"
 
-	"github.com/corebox-os/corebox/applets/internal/contexts"
 	"github.com/corebox-os/corebox/applets/internal/ctl"
-	"github.com/corebox-os/corebox/applets/internal/openssh"
-	"github.com/corebox-os/corebox/applets/node/nodectl/internal/slotdir"
-	"github.com/corebox-os/corebox/applets/node/nodectl/internal/takeover"
 	"github.com/corebox-os/corebox/pkg/base/cli"
+	"github.com/corebox-os/corebox/pkg/base/openssh"
+	"github.com/corebox-os/corebox/pkg/cluster/contexts"
 	"github.com/corebox-os/corebox/pkg/cluster/registry"
+	"github.com/corebox-os/corebox/pkg/cluster/takeover"
 	"github.com/corebox-os/corebox/pkg/node/provision"
+	"github.com/corebox-os/corebox/pkg/node/slotdir"
 	"github.com/corebox-os/corebox/pkg/node/source"
 )
 

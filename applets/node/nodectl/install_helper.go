@@ -9,9 +9,9 @@ import (
 
 	ucli "github.com/urfave/cli/v2"
 
-	"github.com/corebox-os/corebox/applets/node/nodectl/internal/restic"
-	"github.com/corebox-os/corebox/applets/node/nodectl/internal/takeover"
+	"github.com/corebox-os/corebox/pkg/app/client/remoterestic"
 	"github.com/corebox-os/corebox/pkg/base/cli"
+	"github.com/corebox-os/corebox/pkg/cluster/takeover"
 )
 
 // installHelperCommand is the side of `nodectl install` that runs on the server.
@@ -20,8 +20,8 @@ func installHelperCommand(c *cli.Call) *ucli.Command {
 		Name: takeover.HelperVerb, Hidden: true,
 		Action: func(ctx *ucli.Context) error {
 			signal.Ignore(syscall.SIGHUP, syscall.SIGPIPE) // a lost connection must not cut a write short
-			if ctx.Args().First() == restic.Verb {
-				return restic.Serve(c.In, os.Stdout)
+			if ctx.Args().First() == remoterestic.Verb {
+				return remoterestic.Serve(c.In, os.Stdout)
 			}
 			return takeover.Serve(ctx.Args().First(), c.In, os.Stdout) // c.Out would buffer
 		},

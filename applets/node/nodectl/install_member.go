@@ -7,10 +7,10 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/corebox-os/corebox/applets/internal/contexts"
-	"github.com/corebox-os/corebox/applets/node/nodectl/internal/takeover"
+	"github.com/corebox-os/corebox/pkg/cluster/contexts"
 	"github.com/corebox-os/corebox/pkg/cluster/local"
 	"github.com/corebox-os/corebox/pkg/cluster/registry"
+	"github.com/corebox-os/corebox/pkg/cluster/takeover"
 )
 
 // checkMember refuses a server that is in a cluster already, unless it is what the command would have made it.

@@ -9,9 +9,9 @@ import (
 	"golang.org/x/term"
 
 	"github.com/corebox-os/corebox/applets/internal/alerts"
-	"github.com/corebox-os/corebox/applets/internal/contexts"
 	"github.com/corebox-os/corebox/applets/internal/ctl"
 	"github.com/corebox-os/corebox/pkg/base/cli"
+	"github.com/corebox-os/corebox/pkg/cluster/contexts"
 )
 
 // offerUpkeep ends the installation of a new cluster's first node. It asks a script nothing, and never fails the command.

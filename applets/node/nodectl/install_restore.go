@@ -14,16 +14,16 @@ import (
 	ucli "github.com/urfave/cli/v2"
 
 	"github.com/corebox-os/corebox/applets/internal/appverb"
-	"github.com/corebox-os/corebox/applets/internal/contexts"
 	"github.com/corebox-os/corebox/applets/internal/ctl"
 	"github.com/corebox-os/corebox/applets/internal/repeated"
-	"github.com/corebox-os/corebox/applets/node/nodectl/internal/restic"
-	"github.com/corebox-os/corebox/applets/node/nodectl/internal/takeover"
 	"github.com/corebox-os/corebox/pkg/app/client/apps"
+	"github.com/corebox-os/corebox/pkg/app/client/remoterestic"
 	"github.com/corebox-os/corebox/pkg/app/client/succession"
 	"github.com/corebox-os/corebox/pkg/base/cli"
+	"github.com/corebox-os/corebox/pkg/cluster/contexts"
 	"github.com/corebox-os/corebox/pkg/cluster/local"
 	"github.com/corebox-os/corebox/pkg/cluster/pki"
+	"github.com/corebox-os/corebox/pkg/cluster/takeover"
 )
 
 // This file is `nodectl install --restore` up to its question. Nothing here changes the server.
@@ -247,7 +247,7 @@ func (r *restoreVerb) examine(server takeover.Login, ownContext string) error {
 // readDestination goes on with the saved cluster of the journal, although the new cluster has saved itself since.
 func (r *restoreVerb) readDestination(server takeover.Login) (*apps.SavedCluster, error) {
 	r.say("reading " + apps.PublicDestination(r.destination) + " from " + r.target.Host)
-	session, err := restic.Open(server.HelperCommand(r.ctx.Context, r.target, restic.Verb))
+	session, err := remoterestic.Open(server.HelperCommand(r.ctx.Context, r.target, remoterestic.Verb))
 	if err != nil {
 		return nil, err
 	}

@@ -13,10 +13,10 @@ import (
 	ucli "github.com/urfave/cli/v2"
 
 	"github.com/corebox-os/corebox/applets/internal/appverb"
-	"github.com/corebox-os/corebox/applets/internal/contexts"
 	"github.com/corebox-os/corebox/applets/internal/ctl"
 	"github.com/corebox-os/corebox/pkg/app/client/apps"
 	"github.com/corebox-os/corebox/pkg/app/client/succession"
+	"github.com/corebox-os/corebox/pkg/cluster/contexts"
 )
 
 // This file is `nodectl install --restore` after its question. Each step can be repeated.

@@ -7,8 +7,8 @@ import (
 	"github.com/stretchr/testify/require"
 	ucli "github.com/urfave/cli/v2"
 
-	"github.com/corebox-os/corebox/applets/node/nodectl/internal/takeover"
 	"github.com/corebox-os/corebox/pkg/base/cli"
+	"github.com/corebox-os/corebox/pkg/cluster/takeover"
 )
 
 func TestANodeThatHasRehearsedTakesNoRealRecovery(t *testing.T) {

@@ -18,10 +18,10 @@ import (
 	clientv3 "go.etcd.io/etcd/client/v3"
 
 	"github.com/corebox-os/corebox/applets/internal/ctl"
-	"github.com/corebox-os/corebox/applets/node/nodectl/internal/netboot"
 	"github.com/corebox-os/corebox/pkg/base/cli"
 	"github.com/corebox-os/corebox/pkg/cluster/authority"
 	"github.com/corebox-os/corebox/pkg/cluster/local"
+	"github.com/corebox-os/corebox/pkg/cluster/netboot"
 	"github.com/corebox-os/corebox/pkg/node/liveimage"
 	"github.com/corebox-os/corebox/pkg/node/provision"
 )

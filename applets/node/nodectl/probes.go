@@ -17,11 +17,11 @@ import (
 
 	ucli "github.com/urfave/cli/v2"
 
-	"github.com/corebox-os/corebox/applets/node/nodectl/internal/diagnosis"
 	"github.com/corebox-os/corebox/pkg/base/cli"
 	"github.com/corebox-os/corebox/pkg/base/mountinfo"
 	"github.com/corebox-os/corebox/pkg/cluster/local"
 	"github.com/corebox-os/corebox/pkg/login/sshd"
+	"github.com/corebox-os/corebox/pkg/node/diagnosis"
 	"github.com/corebox-os/corebox/pkg/node/provision"
 	updater "github.com/corebox-os/corebox/pkg/update/agent"
 	"github.com/corebox-os/corebox/pkg/update/gate"

@@ -5,7 +5,7 @@ package nodectl
 import (
 	"context"
 
-	"github.com/corebox-os/corebox/pkg/noded/overview"
+	"github.com/corebox-os/corebox/pkg/app/client/overview"
 )
 
 // localWarnings finds none on a workstation.

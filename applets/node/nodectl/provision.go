@@ -15,11 +15,11 @@ import (
 	ucli "github.com/urfave/cli/v2"
 
 	"github.com/corebox-os/corebox/applets/internal/ctl"
-	"github.com/corebox-os/corebox/applets/node/nodectl/internal/clouddisk"
-	"github.com/corebox-os/corebox/applets/node/nodectl/internal/hostclock"
 	"github.com/corebox-os/corebox/pkg/base/cli"
 	"github.com/corebox-os/corebox/pkg/boot/etc"
+	"github.com/corebox-os/corebox/pkg/disk/clouddisk"
 	"github.com/corebox-os/corebox/pkg/disk/quota"
+	"github.com/corebox-os/corebox/pkg/node/hostclock"
 	"github.com/corebox-os/corebox/pkg/node/hostname"
 	"github.com/corebox-os/corebox/pkg/node/provision"
 )

@@ -6,11 +6,11 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/corebox-os/corebox/applets/internal/contexts"
-	"github.com/corebox-os/corebox/applets/internal/openssh"
-	"github.com/corebox-os/corebox/applets/node/nodectl/internal/takeover"
 	"github.com/corebox-os/corebox/pkg/app/client/succession"
+	"github.com/corebox-os/corebox/pkg/base/openssh"
+	"github.com/corebox-os/corebox/pkg/cluster/contexts"
 	"github.com/corebox-os/corebox/pkg/cluster/registry"
+	"github.com/corebox-os/corebox/pkg/cluster/takeover"
 )
 
 // This file lets the context follow a replacement. It gets the new node's address first, while the operator is still there

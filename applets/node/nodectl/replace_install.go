@@ -7,11 +7,11 @@ import (
 	"fmt"
 
 	"github.com/corebox-os/corebox/applets/internal/ctl"
-	"github.com/corebox-os/corebox/applets/internal/openssh"
-	"github.com/corebox-os/corebox/applets/node/nodectl/internal/takeover"
 	"github.com/corebox-os/corebox/pkg/app/client/succession"
 	"github.com/corebox-os/corebox/pkg/base/cli"
+	"github.com/corebox-os/corebox/pkg/base/openssh"
 	"github.com/corebox-os/corebox/pkg/cluster/local"
+	"github.com/corebox-os/corebox/pkg/cluster/takeover"
 )
 
 // A serverInstall makes the server NEW a node of the current cluster, unless it is one, and returns that node's name.

@@ -14,11 +14,11 @@ import (
 
 	ucli "github.com/urfave/cli/v2"
 
-	"github.com/corebox-os/corebox/applets/node/nodectl/internal/diagnosis"
 	"github.com/corebox-os/corebox/pkg/base/cli"
 	"github.com/corebox-os/corebox/pkg/boot"
 	"github.com/corebox-os/corebox/pkg/boot/etc"
 	"github.com/corebox-os/corebox/pkg/disk/esp"
+	"github.com/corebox-os/corebox/pkg/node/diagnosis"
 	"github.com/corebox-os/corebox/pkg/node/encryption"
 	"github.com/corebox-os/corebox/pkg/node/plan"
 	"github.com/corebox-os/corebox/pkg/node/provision"

@@ -10,11 +10,11 @@ import (
 	ucli "github.com/urfave/cli/v2"
 
 	"github.com/corebox-os/corebox/applets/internal/ctl"
-	"github.com/corebox-os/corebox/applets/internal/progress"
-	"github.com/corebox-os/corebox/applets/node/nodectl/internal/slotdir"
-	"github.com/corebox-os/corebox/applets/node/nodectl/internal/upgrade"
+	"github.com/corebox-os/corebox/pkg/app/client/upgrade"
 	"github.com/corebox-os/corebox/pkg/base/cli"
+	"github.com/corebox-os/corebox/pkg/base/progress"
 	"github.com/corebox-os/corebox/pkg/model/layout"
+	"github.com/corebox-os/corebox/pkg/node/slotdir"
 )
 
 func upgradeCommand(c *cli.Call) *ucli.Command {

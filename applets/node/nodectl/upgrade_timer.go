@@ -15,12 +15,12 @@ import (
 	ucli "github.com/urfave/cli/v2"
 	clientv3 "go.etcd.io/etcd/client/v3"
 
-	"github.com/corebox-os/corebox/applets/internal/contexts"
 	"github.com/corebox-os/corebox/applets/internal/ctl"
-	"github.com/corebox-os/corebox/applets/node/nodectl/internal/timer"
 	"github.com/corebox-os/corebox/pkg/base/cli"
 	"github.com/corebox-os/corebox/pkg/cluster/authority"
+	"github.com/corebox-os/corebox/pkg/cluster/contexts"
 	"github.com/corebox-os/corebox/pkg/cluster/local"
+	"github.com/corebox-os/corebox/pkg/cluster/upgradetimer"
 )
 
 // timerTTL is long, because the timer has no sudo with which to renew. The cluster warns a week before the end.
@@ -46,13 +46,13 @@ type timerVerb struct {
 
 func (v timerVerb) run() error {
 	if v.ctx.IsSet("run") {
-		return timer.Run(v.ctx.Context, v.ctx.String("run"), v.Err)
+		return upgradetimer.Run(v.ctx.Context, v.ctx.String("run"), v.Err)
 	}
 	for _, operand := range v.ctx.Args().Slice() {
 		if v.ctx.Bool("off") {
 			return cli.Usagef("--off takes no variables")
 		}
-		if err := timer.CheckVariable(operand); err != nil {
+		if err := upgradetimer.CheckVariable(operand); err != nil {
 			return cli.Usagef("%w", err)
 		}
 	}
@@ -81,34 +81,34 @@ func (v timerVerb) contextName() (string, error) {
 	return selected.Name, err
 }
 
-func (v timerVerb) checkedJob(variables []string) (timer.Job, error) {
+func (v timerVerb) checkedJob(variables []string) (upgradetimer.Job, error) {
 	program, err := os.Executable()
 	if err != nil {
-		return timer.Job{}, fmt.Errorf("cannot find this program's directory: %w", err)
+		return upgradetimer.Job{}, fmt.Errorf("cannot find this program's directory: %w", err)
 	}
-	job, err := timer.NewJob(program, variables)
+	job, err := upgradetimer.NewJob(program, variables)
 	if err != nil {
 		return job, err
 	}
 	return job, job.Check(v.ctx.Context)
 }
 
-func (v timerVerb) start(name string, job timer.Job) error {
-	return v.withTimer(name, func(t timer.Timer, cluster timer.Cluster) error {
+func (v timerVerb) start(name string, job upgradetimer.Job) error {
+	return v.withTimer(name, func(t upgradetimer.Timer, cluster upgradetimer.Cluster) error {
 		if err := job.InstallNeeds(v.ctx.Context, v.Err); err != nil {
 			v.warn("the timer has no sudo, so it goes without the boot test, or fails, until you run 'make needs-image needs-demo' in the clone: " + err.Error())
 		}
 		if err := t.Start(v.ctx.Context, job, cluster); err != nil {
 			return err
 		}
-		v.say("updates: each day at " + timer.Time + ", or when this workstation is next on, it runs 'make upgrade' in " + job.Clone + " for " + name)
+		v.say("updates: each day at " + upgradetimer.Time + ", or when this workstation is next on, it runs 'make upgrade' in " + job.Clone + " for " + name)
 		v.say("'journalctl --user -u " + t.Unit() + "' has its log, and 'nodectl upgrade-timer --off' removes it")
 		return nil
 	})
 }
 
 func (v timerVerb) remove(name string) error {
-	return v.withTimer(name, func(t timer.Timer, cluster timer.Cluster) error {
+	return v.withTimer(name, func(t upgradetimer.Timer, cluster upgradetimer.Cluster) error {
 		if err := t.Remove(v.ctx.Context, cluster); err != nil {
 			return err
 		}
@@ -118,12 +118,12 @@ func (v timerVerb) remove(name string) error {
 }
 
 // withTimer connects to the cluster only when that is needed, and fails only then if the context is gone.
-func (v timerVerb) withTimer(name string, use func(timer.Timer, timer.Cluster) error) error {
+func (v timerVerb) withTimer(name string, use func(upgradetimer.Timer, upgradetimer.Cluster) error) error {
 	store, err := contexts.UserStore()
 	if err != nil {
 		return err
 	}
-	t, err := timer.Of(store, name)
+	t, err := upgradetimer.Of(store, name)
 	if err != nil {
 		return err
 	}
@@ -138,7 +138,7 @@ func (v timerVerb) withTimer(name string, use func(timer.Timer, timer.Cluster) e
 			return act(call, authority.New(client))
 		})
 	}
-	cluster := timer.Cluster{Addresses: owner.Addresses, Warn: v.warn}
+	cluster := upgradetimer.Cluster{Addresses: owner.Addresses, Warn: v.warn}
 	cluster.Issue = func() (b local.Bundle, err error) {
 		host, _ := os.Hostname()  // it is only shown
 		route := authority.Direct // the owner's credentials, which also keep a lone node's ports open, end sooner
@@ -187,7 +187,7 @@ func (v installVerb) offerTimer(name string) {
 // renewTimer does nothing unless the context has a timer. It only warns, because the command has done its work.
 func renewTimer(c *cli.Call, ctx *ucli.Context, name string) (exists bool) {
 	v := timerVerb{inspectVerbs{c}, ctx}
-	err := v.withTimer(name, func(t timer.Timer, cluster timer.Cluster) error {
+	err := v.withTimer(name, func(t upgradetimer.Timer, cluster upgradetimer.Cluster) error {
 		exists = t.Exists()
 		if !exists {
 			return nil
@@ -205,7 +205,7 @@ func setAddresses(c *cli.Call, ctx *ucli.Context, store contexts.Store, name str
 	if err := store.SetAddresses(name, addresses); err != nil {
 		return err
 	}
-	t, err := timer.Of(store, name)
+	t, err := upgradetimer.Of(store, name)
 	if err != nil || !t.Exists() {
 		return err
 	}

@@ -5,8 +5,8 @@ package nodectl
 import (
 	ucli "github.com/urfave/cli/v2"
 
-	"github.com/corebox-os/corebox/applets/internal/contexts"
 	"github.com/corebox-os/corebox/pkg/base/cli"
+	"github.com/corebox-os/corebox/pkg/cluster/contexts"
 )
 
 // The client builds no release, so it has no timer.

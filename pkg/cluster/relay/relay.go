@@ -1,5 +1,5 @@
 // Package relay is the part of noded through which a workstation that reaches one node reaches all.
-// applets/internal/contexts is the client.
+// pkg/cluster/contexts is the client.
 //
 // The client upgrades a request for Path on layout.InspectPort, with its certificate, and then
 // speaks HTTP/2. The response to the upgrade has a Status in StatusHeader.

@@ -7,10 +7,10 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/corebox-os/corebox/pkg/app/client/overview"
 	"github.com/corebox-os/corebox/pkg/app/rollout"
 	"github.com/corebox-os/corebox/pkg/base/metrics"
 	"github.com/corebox-os/corebox/pkg/cluster/registry"
-	"github.com/corebox-os/corebox/pkg/noded/overview"
 )
 
 const docsDir = "../../../docs/"

@@ -11,11 +11,11 @@ import (
 	"strings"
 	"time"
 
+	"github.com/corebox-os/corebox/pkg/app/client/overview"
 	"github.com/corebox-os/corebox/pkg/base/cadence"
 	"github.com/corebox-os/corebox/pkg/cluster/local"
 	"github.com/corebox-os/corebox/pkg/cluster/registry"
 	"github.com/corebox-os/corebox/pkg/model/finding"
-	"github.com/corebox-os/corebox/pkg/noded/overview"
 )
 
 const (

@@ -13,10 +13,10 @@ import (
 	"github.com/corebox-os/corebox/pkg/base/cadence"
 	"github.com/corebox-os/corebox/pkg/base/redact"
 	"github.com/corebox-os/corebox/pkg/base/systemd"
+	"github.com/corebox-os/corebox/pkg/cluster/aging"
 	"github.com/corebox-os/corebox/pkg/cluster/registry"
 	"github.com/corebox-os/corebox/pkg/model/finding"
 	"github.com/corebox-os/corebox/pkg/model/layout"
-	"github.com/corebox-os/corebox/pkg/noded/internal/aging"
 	"github.com/corebox-os/corebox/pkg/noded/notify"
 )
 

@@ -20,6 +20,7 @@ import (
 	"github.com/corebox-os/corebox/pkg/app/backup/clustersaver"
 	"github.com/corebox-os/corebox/pkg/app/backup/savedcluster"
 	"github.com/corebox-os/corebox/pkg/app/backup/transfer"
+	"github.com/corebox-os/corebox/pkg/app/client/overview"
 	"github.com/corebox-os/corebox/pkg/app/client/plan"
 	"github.com/corebox-os/corebox/pkg/app/client/succession"
 	"github.com/corebox-os/corebox/pkg/app/store/records"
@@ -31,7 +32,6 @@ import (
 	"github.com/corebox-os/corebox/pkg/model/finding"
 	"github.com/corebox-os/corebox/pkg/model/layout"
 	"github.com/corebox-os/corebox/pkg/model/project"
-	"github.com/corebox-os/corebox/pkg/noded/overview"
 )
 
 // This file has examples of `nodectl install --restore`, from what the real saver has read in another cluster.
