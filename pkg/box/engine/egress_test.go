@@ -19,6 +19,7 @@ import (
 	"github.com/stretchr/testify/require"
 	"golang.org/x/sys/unix"
 
+	"github.com/corebox-os/corebox/pkg/base/hostnet"
 	"github.com/corebox-os/corebox/pkg/base/netx"
 	"github.com/corebox-os/corebox/pkg/base/ruleset"
 	"github.com/corebox-os/corebox/pkg/base/thread"
@@ -52,8 +53,8 @@ func newEgressLab(t *testing.T) *egressLab {
 	l := &egressLab{t: t, config: enginetest.Config(t), root: t.TempDir(), outside: filepath.Join(t.TempDir(), "outside")}
 	t.Setenv("COREBOX_ROOT", l.root)
 	t.Setenv(egress.MetadataVariable, mockedData+" "+strings.Trim(mockedData6, "[]"))
-	require.NoError(t, os.MkdirAll(filepath.Dir(l.root+privateport.NodesFile), 0o755))
-	require.NoError(t, privateport.SetNodes(l.root, []netip.Addr{netip.MustParseAddr(thisNode), netip.MustParseAddr(otherNode)}))
+	require.NoError(t, os.MkdirAll(filepath.Dir(l.root+hostnet.NodesFile), 0o755))
+	require.NoError(t, hostnet.SetNodes(l.root, []netip.Addr{netip.MustParseAddr(thisNode), netip.MustParseAddr(otherNode)}))
 	require.NoError(t, netx.MakeNamespace(l.outside))
 	t.Cleanup(func() {
 		l.sh("ip link del egress0")

@@ -15,6 +15,7 @@ import (
 	"github.com/moby/moby/api/types/network"
 	"github.com/stretchr/testify/require"
 
+	"github.com/corebox-os/corebox/pkg/base/hostnet"
 	"github.com/corebox-os/corebox/pkg/box/engine"
 	"github.com/corebox-os/corebox/pkg/model/privateport"
 	"github.com/corebox-os/corebox/pkg/testbed/enginetest"
@@ -125,7 +126,7 @@ func TestAReplicaHandsOverItsPortsAndItsName(t *testing.T) {
 func TestOnlyNodesReachAPrivatePort(t *testing.T) {
 	root := t.TempDir()
 	t.Setenv("COREBOX_ROOT", root)
-	require.NoError(t, os.MkdirAll(filepath.Dir(root+privateport.NodesFile), 0o755))
+	require.NoError(t, os.MkdirAll(filepath.Dir(root+hostnet.NodesFile), 0o755))
 	d := newDaemon(t, enginetest.Config(t))
 	d.network(network.CreateRequest{Name: "shop"})
 	first, second := neighbour(t, d.Engine, 1), neighbour(t, d.Engine, 2)
@@ -147,7 +148,7 @@ func TestOnlyNodesReachAPrivatePort(t *testing.T) {
 	require.NoError(t, d.Remove(public.Container, engine.Removal{Force: true}))
 	require.False(t, reaches(first, "10.1.0.1:8080"), "without a list of nodes")
 
-	require.NoError(t, privateport.SetNodes(root, []netip.Addr{netip.MustParseAddr("10.1.0.2"), netip.MustParseAddr("fd00:1::2")}))
+	require.NoError(t, hostnet.SetNodes(root, []netip.Addr{netip.MustParseAddr("10.1.0.2"), netip.MustParseAddr("fd00:1::2")}))
 	eventually(t, "a node is admitted", func() bool { return reaches(first, "10.1.0.1:8080") })
 	d.restart()
 	require.True(t, reaches(first, "10.1.0.1:8080"))
@@ -156,7 +157,7 @@ func TestOnlyNodesReachAPrivatePort(t *testing.T) {
 		require.False(t, reaches(second, address), address)
 	}
 
-	require.NoError(t, privateport.SetNodes(root, []netip.Addr{netip.MustParseAddr("10.2.0.2")}))
+	require.NoError(t, hostnet.SetNodes(root, []netip.Addr{netip.MustParseAddr("10.2.0.2")}))
 	eventually(t, "a node that has joined is admitted", func() bool { return reaches(second, "10.2.0.1:8080") })
 	require.False(t, reaches(first, "10.1.0.1:8080"), "a node that was removed")
 }

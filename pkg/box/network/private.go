@@ -10,6 +10,7 @@ import (
 	"github.com/google/nftables"
 	"github.com/google/nftables/expr"
 
+	"github.com/corebox-os/corebox/pkg/base/hostnet"
 	"github.com/corebox-os/corebox/pkg/box/hostport"
 	"github.com/corebox-os/corebox/pkg/model/privateport"
 )
@@ -38,7 +39,7 @@ func isServedToOthers(udp bool, number uint16) bool {
 // nodeRoot is another directory than / in tests, which run several nodes on one host.
 func nodeRoot() string { return cmp.Or(os.Getenv("COREBOX_ROOT"), "/") }
 
-func clusterNodes() []netip.Addr { return privateport.Nodes(nodeRoot()) }
+func clusterNodes() []netip.Addr { return hostnet.Nodes(nodeRoot()) }
 
 // admit gives a wall the nodes, and follows their changes while it has private ports. The caller holds mu.
 func (n *Networks) admit(w *wall) {

@@ -16,6 +16,7 @@ import (
 	"github.com/vishvananda/netlink"
 	"golang.org/x/sys/unix"
 
+	"github.com/corebox-os/corebox/pkg/base/hostnet"
 	"github.com/corebox-os/corebox/pkg/model/privateport"
 	"github.com/corebox-os/corebox/pkg/testbed/roottest"
 )
@@ -131,7 +132,7 @@ func TestPrivatePortsFollowTheClustersNodes(t *testing.T) {
 		h := newTestHost(t, Config{DirectRouting: true}, families{}, "10.9.0.0/24")
 		t.Cleanup(func() { h.restored = false })
 		first, second := netip.MustParseAddr("192.0.2.1"), netip.MustParseAddr("192.0.2.2")
-		h.root.Write(privateport.NodesFile, first.String())
+		h.root.Write(hostnet.NodesFile, first.String())
 		require.NoError(t, h.protect())
 		require.Nil(t, h.admitted.timer, "there is no private port")
 
@@ -151,7 +152,7 @@ func TestPrivatePortsFollowTheClustersNodes(t *testing.T) {
 		require.Same(t, timer, h.admitted.timer, "the rules were written although nothing has changed")
 		require.True(t, timer.Reset(nodesInterval), "it would not look again")
 
-		require.NoError(t, os.WriteFile(privateport.NodesFile, []byte(second.String()), 0o644))
+		require.NoError(t, os.WriteFile(hostnet.NodesFile, []byte(second.String()), 0o644))
 		h.followNodes()
 		require.False(t, rulesCompare(t, first.AsSlice()))
 		require.True(t, rulesCompare(t, second.AsSlice()))

@@ -11,8 +11,7 @@ import (
 	api "github.com/moby/moby/api/types/network"
 	"github.com/vishvananda/netlink"
 
-	"github.com/corebox-os/corebox/pkg/login/lockout"
-	"github.com/corebox-os/corebox/pkg/login/lockout/survey"
+	"github.com/corebox-os/corebox/pkg/base/hostnet"
 )
 
 // addresses fills in the subnets of a new network: those asked for, or a free one.
@@ -65,8 +64,8 @@ func (n *Networks) addresses(one *api.Network, ask *api.IPAM) error {
 	return checkHidden(one, nil)
 }
 
-func surroundings() (*lockout.Network, error) {
-	return survey.Surroundings(cmp.Or(os.Getenv("COREBOX_ROOT"), "/")) // tests run several nodes on one host
+func surroundings() (*hostnet.Network, error) {
+	return hostnet.Surroundings(cmp.Or(os.Getenv("COREBOX_ROOT"), "/")) // tests run several nodes on one host
 }
 
 // checkHidden refuses a bridge whose route would cut the host off. The addresses that the bridge has already stay as they are.
@@ -83,7 +82,7 @@ func checkHidden(one *api.Network, kept []netip.Prefix) error {
 		return err
 	}
 	for _, address := range added {
-		if err := host.CheckBridge(lockout.Bridge{Device: one.Options[optionName], Subnet: address.Masked(), Address: address.Addr()}); err != nil {
+		if err := host.CheckBridge(hostnet.Bridge{Device: one.Options[optionName], Subnet: address.Masked(), Address: address.Addr()}); err != nil {
 			return errdefs.ErrPermissionDenied.WithMessage(err.Error() + "; choose another subnet, or the driver macvlan or ipvlan for addresses of the host's network")
 		}
 	}

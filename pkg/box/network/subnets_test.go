@@ -13,7 +13,7 @@ import (
 	"go.etcd.io/bbolt"
 	"golang.org/x/sys/unix"
 
-	"github.com/corebox-os/corebox/pkg/model/privateport"
+	"github.com/corebox-os/corebox/pkg/base/hostnet"
 )
 
 // fill adds networks until the pools have no subnet left, and checks that FreeSubnets has foreseen each step.
@@ -52,7 +52,7 @@ func onLAN(t *testing.T, config Config) testHost {
 		require.NoError(t, netlink.RouteAdd(&netlink.Route{LinkIndex: uplink.Index, Gw: net.ParseIP(gateway)}))
 	}
 	h.root.Write("/etc/resolv.conf", "nameserver 172.17.0.2\n")
-	h.root.Write(privateport.NodesFile, "172.18.5.5\nfd88::12\n")
+	h.root.Write(hostnet.NodesFile, "172.18.5.5\nfd88::12\n")
 	return h
 }
 
@@ -107,7 +107,7 @@ func TestTheDefaultBridgeKeepsItsSubnetUnlessTheNewOneIsSafe(t *testing.T) {
 		require.Equal(t, "172.19.0.0/16", subnet)
 		require.Contains(t, warnings, "would hide the node's address")
 	}
-	h.root.Write(privateport.NodesFile, "172.19.5.5\n")
+	h.root.Write(hostnet.NodesFile, "172.19.5.5\n")
 	subnet, warnings := start(netip.Prefix{})
 	require.Equal(t, "172.19.0.0/16 []", subnet+" "+warnings, "what exists stays")
 }

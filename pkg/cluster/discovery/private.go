@@ -9,8 +9,8 @@ import (
 	"slices"
 	"time"
 
+	"github.com/corebox-os/corebox/pkg/base/hostnet"
 	"github.com/corebox-os/corebox/pkg/cluster/discovery/internal/zone"
-	"github.com/corebox-os/corebox/pkg/model/privateport"
 )
 
 // noteNodes passes the members' addresses to admitNodes. It has one caller, and never blocks.
@@ -38,7 +38,7 @@ func (d *daemon) admitNodes(ctx context.Context) {
 		case addresses = <-d.members:
 		case <-retry:
 		}
-		err := privateport.SetNodes(string(d.Root), addresses)
+		err := hostnet.SetNodes(string(d.Root), addresses)
 		d.Report(topic, err)
 		retry = nil
 		if err != nil {

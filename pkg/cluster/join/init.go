@@ -12,6 +12,7 @@ import (
 
 	clientv3 "go.etcd.io/etcd/client/v3"
 
+	"github.com/corebox-os/corebox/pkg/base/hostnet"
 	"github.com/corebox-os/corebox/pkg/cluster/authority"
 	"github.com/corebox-os/corebox/pkg/cluster/local"
 	"github.com/corebox-os/corebox/pkg/cluster/pki"
@@ -19,7 +20,6 @@ import (
 	"github.com/corebox-os/corebox/pkg/cluster/trust"
 	"github.com/corebox-os/corebox/pkg/cluster/wireguard"
 	"github.com/corebox-os/corebox/pkg/model/layout"
-	"github.com/corebox-os/corebox/pkg/model/privateport"
 	"github.com/corebox-os/corebox/pkg/node/firewall"
 )
 
@@ -191,7 +191,7 @@ func (h Host) Leave(ctx context.Context, force bool) error {
 			}
 		}
 		err = h.remove(updateDropIn, foundingFile, takeoverFile, local.NextKeyFile, local.StoreEnvFile, local.SignerFile, local.OperatorFile, local.EngineFile, local.ReplicaFile,
-			privateport.NodesFile, local.KubernetesFile, local.KubernetesCAFile, local.ApplicationFile, local.NodeFile, local.KeyFile, local.CAFile, local.PolicyFile, local.NoStoreFile, local.StateFile)
+			hostnet.NodesFile, local.KubernetesFile, local.KubernetesCAFile, local.ApplicationFile, local.NodeFile, local.KeyFile, local.CAFile, local.PolicyFile, local.NoStoreFile, local.StateFile)
 		if err != nil {
 			return err
 		}

@@ -6,7 +6,7 @@ import (
 	"net/netip"
 	"slices"
 
-	"github.com/corebox-os/corebox/pkg/model/privateport"
+	"github.com/corebox-os/corebox/pkg/base/hostnet"
 	"github.com/corebox-os/corebox/pkg/node/tunnel"
 )
 
@@ -34,7 +34,7 @@ func (h *Host) closingAll() (tunnel.Config, error) {
 	if state.Node.SecondAddress.IsValid() {
 		c.Addresses = append(c.Addresses, state.Node.SecondAddress)
 	}
-	known := slices.AppendSeq(privateport.Nodes(string(h.Root)), maps.Values(state.Replicas))
+	known := slices.AppendSeq(hostnet.Nodes(string(h.Root)), maps.Values(state.Replicas))
 	slices.SortFunc(known, netip.Addr.Compare)
 	for _, address := range slices.Compact(known) {
 		if c.Source(address).IsValid() && !slices.Contains(c.Addresses, address) {

@@ -7,9 +7,9 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/corebox-os/corebox/pkg/base/hostnet"
 	"github.com/corebox-os/corebox/pkg/cluster/local"
 	"github.com/corebox-os/corebox/pkg/cluster/registry"
-	"github.com/corebox-os/corebox/pkg/model/privateport"
 	"github.com/corebox-os/corebox/pkg/node/tunnel"
 )
 
@@ -59,7 +59,7 @@ func TestADamagedFileBootsClosed(t *testing.T) {
 	state := local.State{Node: registry.Node{Address: l.a.v4, SecondAddress: l.a.v6}}
 	state.Replicas = map[string]netip.Addr{"a": l.a.v4, "b": l.b.v6}
 	require.NoError(t, root.Save(state))
-	require.NoError(t, os.WriteFile(root.Path(privateport.NodesFile), []byte("10.77.1.2\n10.77.2.2\n"), 0o644))
+	require.NoError(t, os.WriteFile(root.Path(hostnet.NodesFile), []byte("10.77.1.2\n10.77.2.2\n"), 0o644))
 	l.reboot(l.a)
 	require.True(t, l.leaks(l.a.container, l.b.v4), "the premise")
 	require.NoError(t, l.a.Do(l.a.tunnel.CloseSealed))

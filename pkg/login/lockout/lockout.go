@@ -1,6 +1,6 @@
-// Package lockout decides whether a change of the firewall, of sshd's addresses or of a bridge cuts a
+// Package lockout decides whether a change of the firewall or of sshd's addresses cuts a
 // node off from its owner. It is pure: package survey collects the facts of a running node. The
-// firewall, sshd, the config planner, boxd and the Compose planner all ask it. Whether an account
+// firewall, sshd and the config planner all ask it. Whether an account
 // can log in once it is connected is for package sshconfig. See docs/adr/0186-no-lockout.md.
 package lockout
 
@@ -10,6 +10,7 @@ import (
 	"net/netip"
 	"slices"
 
+	"github.com/corebox-os/corebox/pkg/base/hostnet"
 	"github.com/corebox-os/corebox/pkg/login/sshconfig"
 	"github.com/corebox-os/corebox/pkg/model/firewall/rules"
 )
@@ -26,7 +27,7 @@ type Node struct {
 	SSHD     []sshconfig.Endpoint
 	Ports    History // where sshd has listened before
 	Firewall rules.Config
-	Network  *Network // nil if it is not known
+	Network  *hostnet.Network // nil if it is not known
 }
 
 // A Login is an SSH connection from another host, over which somebody has logged in.
@@ -104,7 +105,7 @@ func (n Node) findWayIn() error {
 	if len(listeners) == 0 {
 		return errors.New("sshd could not be reached: ListenAddress has only loopback addresses")
 	}
-	listeners = slices.DeleteFunc(listeners, func(s listener) bool { return !n.Network.reaches(s) })
+	listeners = slices.DeleteFunc(listeners, func(s listener) bool { return !reaches(n.Network, s) })
 	if len(listeners) == 0 {
 		return errors.New("sshd could not be reached: no ListenAddress is an address of this host")
 	}
@@ -123,16 +124,16 @@ func (n Node) findWayIn() error {
 
 // obstacle says why a rule for a listener's port admits no other host, or returns "".
 func (n Node) obstacle(r rules.Rule, s listener) string {
-	arrivals := n.Network.families(r)
+	arrivals := arrivingFamilies(n.Network, r)
 	if arrivals == 0 {
 		return "names no interface that has an address"
 	}
 	var sources families
-	if r.FromAnywhere() || r.Nodes != nil && (n.Network == nil || n.Network.hasOtherNodes()) {
+	if r.FromAnywhere() || r.Nodes != nil && (n.Network == nil || hasOtherNodes(n.Network)) {
 		sources = ipv4 | ipv6
 	}
 	for _, network := range r.Networks {
-		isOwn := n.Network != nil && network.IsSingleIP() && n.Network.isOwn(network.Addr())
+		isOwn := n.Network != nil && network.IsSingleIP() && n.Network.IsOwn(network.Addr())
 		if !isOwn && !network.Addr().IsLoopback() {
 			sources |= familyOf(network.Addr())
 		}

@@ -10,6 +10,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/corebox-os/corebox/pkg/base/hostnet"
 	"github.com/corebox-os/corebox/pkg/model/firewall/rules"
 )
 
@@ -25,13 +26,13 @@ func node(sshd, firewall string, more ...string) Node {
 	return Read(root)
 }
 
-func network(addresses ...string) *Network {
-	eth0 := Interface{Name: "eth0"}
+func network(addresses ...string) *hostnet.Network {
+	eth0 := hostnet.Interface{Name: "eth0"}
 	for _, address := range addresses {
 		eth0.Addresses = append(eth0.Addresses, netip.MustParsePrefix(address))
 	}
-	lo := Interface{Name: "lo", IsLocal: true, Addresses: []netip.Prefix{netip.MustParsePrefix("198.19.53.53/32")}}
-	return &Network{Interfaces: []Interface{lo, eth0, {Name: "eth1"}}}
+	lo := hostnet.Interface{Name: "lo", IsLocal: true, Addresses: []netip.Prefix{netip.MustParsePrefix("198.19.53.53/32")}}
+	return &hostnet.Network{Interfaces: []hostnet.Interface{lo, eth0, {Name: "eth1"}}}
 }
 
 func login(from, to string) Login {
@@ -53,7 +54,7 @@ func TestCheck(t *testing.T) {
 	owner, colleague := login("192.0.2.7", "10.0.0.5"), login("198.51.100.7", "10.0.0.5")
 	for name, c := range map[string]struct {
 		sshd, rules string
-		network     *Network
+		network     *hostnet.Network
 		logins      []Login
 		want        string
 	}{
@@ -204,37 +205,6 @@ func TestMovesNeitherLoseNorGainAClient(t *testing.T) {
 				require.Equal(t, start.Admits(l), moved.Admits(l), "%v after %v with\n%s", l, history, &text)
 			}
 		}
-	}
-}
-
-func TestCheckBridge(t *testing.T) {
-	list := func(text string) []netip.Addr { return []netip.Addr{netip.MustParseAddr(text)} }
-	n := network("10.0.0.5/24", "2001:db8::5/64")
-	n.Gateways, n.Resolvers = append(list("172.31.1.1"), list("fe80::1")...), append(list("10.1.0.2"), list("127.0.0.53")...)
-	n.Nodes, n.Clients = list("fd00::9"), list("172.17.3.3")
-	for subnet, want := range map[string]string{
-		"10.0.0.0/8": "address 10.0.0.5", "2001:db8::/80": "address 2001:db8::5", "172.31.0.0/16": "gateway", "10.1.0.0/24": "DNS server",
-		"fd00::/64": "cluster's node", "172.17.0.0/16": "SSH client", "10.0.1.0/24": "", "2001:db8:0:0:1::/80": "", "fe80::/64": "",
-	} {
-		expect(t, n.CheckBridge(Bridge{Subnet: netip.MustParsePrefix(subnet)}), want, subnet)
-	}
-	require.NoError(t, n.CheckBridge(Bridge{Device: "eth0", Subnet: netip.MustParsePrefix("10.0.0.0/24")}))
-	require.Error(t, n.CheckBridge(Bridge{Device: "eth0", Subnet: netip.MustParsePrefix("10.0.0.0/8")}))
-}
-
-func TestABridgeOfTheOwnerOnlyMustNotTakeAnAddress(t *testing.T) {
-	n := network("10.0.0.5/24", "10.1.0.5/24")
-	n.Interfaces = append(n.Interfaces, Interface{Name: "eth2", Addresses: []netip.Prefix{netip.MustParsePrefix("10.0.0.7/24")}})
-	n.Gateways = []netip.Addr{netip.MustParseAddr("10.0.0.1"), netip.MustParseAddr("10.2.0.1")}
-	for bridge, want := range map[[2]string]string{
-		{"10.0.0.0/24", "10.0.0.5"}: "",
-		{"10.0.0.0/24", "10.0.0.7"}: "",
-		{"10.1.0.0/16", "10.1.0.5"}: "",
-		{"10.0.0.0/24", "10.0.0.1"}: "would take the address of the node's gateway",
-		{"10.2.0.0/24", "10.2.0.9"}: "would hide the node's gateway",
-	} {
-		b := Bridge{Device: "eth0", Subnet: netip.MustParsePrefix(bridge[0]), Address: netip.MustParseAddr(bridge[1])}
-		expect(t, n.CheckBridge(b), want, fmt.Sprint(bridge))
 	}
 }
 

@@ -10,7 +10,7 @@ import (
 	"strings"
 
 	"github.com/corebox-os/corebox/pkg/base/atomicfile"
-	"github.com/corebox-os/corebox/pkg/login/lockout/survey"
+	"github.com/corebox-os/corebox/pkg/base/hostnet"
 	"github.com/corebox-os/corebox/pkg/model/firewall/rules"
 	"github.com/corebox-os/corebox/pkg/node/change"
 	"github.com/corebox-os/corebox/pkg/node/firewall"
@@ -80,9 +80,9 @@ func (n *Node) RequireNewConnection() error {
 }
 
 // sshConnections returns those from other hosts.
-func (n *Node) sshConnections() []survey.Connection {
+func (n *Node) sshConnections() []hostnet.Connection {
 	ports := rules.SSHPorts(os.DirFS(n.Root))
-	return slices.DeleteFunc(survey.Connections(n.Root), func(c survey.Connection) bool { return !slices.Contains(ports, c.To.Port()) })
+	return slices.DeleteFunc(hostnet.Connections(n.Root), func(c hostnet.Connection) bool { return !slices.Contains(ports, c.To.Port()) })
 }
 
 // openDeployedPorts also closes those that the changes take from a Compose group.

@@ -9,6 +9,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/corebox-os/corebox/pkg/base/hostnet"
 	"github.com/corebox-os/corebox/pkg/login/lockout"
 	"github.com/corebox-os/corebox/pkg/node/config"
 )
@@ -100,7 +101,7 @@ func TestApplyLooksAtTheRunningNode(t *testing.T) {
 		v := newVM(t, usersConfig(coreWithKey))
 		v.running = func(root string) (lockout.Node, error) {
 			n := lockout.Read(os.DirFS(root))
-			n.Network = &lockout.Network{Interfaces: []lockout.Interface{{Name: "eth0", Addresses: []netip.Prefix{netip.MustParsePrefix("10.0.2.5/24")}}}}
+			n.Network = &hostnet.Network{Interfaces: []hostnet.Interface{{Name: "eth0", Addresses: []netip.Prefix{netip.MustParsePrefix("10.0.2.5/24")}}}}
 			return n, nil
 		}
 		v.write("/proc/net/tcp", session)

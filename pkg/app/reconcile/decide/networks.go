@@ -6,7 +6,7 @@ import (
 
 	"github.com/corebox-os/corebox/pkg/app/reconcile/spec"
 	"github.com/corebox-os/corebox/pkg/app/reconcile/state"
-	"github.com/corebox-os/corebox/pkg/login/lockout"
+	"github.com/corebox-os/corebox/pkg/base/hostnet"
 )
 
 func attached(containers state.Containers, n state.Network) state.Containers {
@@ -104,7 +104,7 @@ func (p *networkPlanner) checkHidden(s spec.Service, wanted spec.Network) {
 		return
 	}
 	for _, subnet := range wanted.Bridged {
-		if err := p.facts.Host.CheckBridge(lockout.Bridge{Device: wanted.Options["com.docker.network.bridge.name"], Subnet: subnet.Masked()}); err != nil {
+		if err := p.facts.Host.CheckBridge(hostnet.Bridge{Device: wanted.Options["com.docker.network.bridge.name"], Subnet: subnet.Masked()}); err != nil {
 			p.report.refusef(s.Name, "needs the network %s, but %v; choose another subnet, or leave ipam out", wanted.Name, err)
 		}
 	}

@@ -8,7 +8,7 @@ import (
 
 	"github.com/corebox-os/corebox/pkg/app/reconcile/spec"
 	"github.com/corebox-os/corebox/pkg/app/reconcile/state"
-	"github.com/corebox-os/corebox/pkg/login/lockout"
+	"github.com/corebox-os/corebox/pkg/base/hostnet"
 )
 
 func TestANetworkWithoutAddressesIsRefused(t *testing.T) {
@@ -60,7 +60,7 @@ func TestASubnetThatHidesTheNodeIsRefused(t *testing.T) {
 		web := service("web")
 		web.Networks = []spec.Network{{Resource: spec.Resource{Name: "back"}, Subnets: lan, Bridged: c.bridged}}
 		f := trialOf(web)
-		f.Host, f.Networks = &lockout.Network{Gateways: []netip.Addr{netip.MustParseAddr("10.77.0.1")}}, []state.Network{{Name: c.existing}}
+		f.Host, f.Networks = &hostnet.Network{Gateways: []netip.Addr{netip.MustParseAddr("10.77.0.1")}}, []state.Network{{Name: c.existing}}
 		if c.refused {
 			require.ErrorContains(t, planOf(t, f).Refusal(), "would hide the node's gateway 10.77.0.1", name)
 		} else {

@@ -27,11 +27,11 @@ import (
 	"github.com/corebox-os/corebox/pkg/app/reconcile/spec"
 	"github.com/corebox-os/corebox/pkg/app/reconcile/state"
 	"github.com/corebox-os/corebox/pkg/app/space"
+	"github.com/corebox-os/corebox/pkg/base/hostnet"
 	"github.com/corebox-os/corebox/pkg/box/datarecord"
 	"github.com/corebox-os/corebox/pkg/box/hostpath"
 	"github.com/corebox-os/corebox/pkg/box/hostport"
 	"github.com/corebox-os/corebox/pkg/box/projectdir"
-	"github.com/corebox-os/corebox/pkg/login/lockout/survey"
 	"github.com/corebox-os/corebox/pkg/model/condition"
 	"github.com/corebox-os/corebox/pkg/model/project"
 )
@@ -151,7 +151,7 @@ func (o Observer) Observe(ctx context.Context, r spec.Request) (*state.Facts, er
 		}
 	}
 	if v.Purpose == spec.Trial || v.Preview { // also if boxd has never run; no other plan can refuse
-		if v.Host, err = survey.Surroundings(v.Local.Root); err != nil {
+		if v.Host, err = hostnet.Surroundings(v.Local.Root); err != nil {
 			return nil, err
 		}
 	}

@@ -13,9 +13,9 @@ import (
 	"github.com/moby/moby/api/types/mount"
 
 	"github.com/corebox-os/corebox/pkg/app/reconcile/spec"
+	"github.com/corebox-os/corebox/pkg/base/hostnet"
 	"github.com/corebox-os/corebox/pkg/box/datarecord"
 	"github.com/corebox-os/corebox/pkg/box/projectdir"
-	"github.com/corebox-os/corebox/pkg/login/lockout"
 	"github.com/corebox-os/corebox/pkg/model/condition"
 	"github.com/corebox-os/corebox/pkg/model/project"
 )
@@ -51,7 +51,7 @@ type Facts struct {
 	Donor       Record               // of the project that a consent adopts
 	Networks    []Network
 	FreeSubnets *int             // how many more networks can get an IPv4 subnet; nil if that is not known
-	Host        *lockout.Network // what no new subnet may hide; nil if that is not known
+	Host        *hostnet.Network // what no new subnet may hide; nil if that is not known
 	Volumes     map[string]Volume
 	ImageIDs    map[string]string // of the names that the group's containers were created with
 

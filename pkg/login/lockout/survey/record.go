@@ -7,6 +7,7 @@ import (
 	"path/filepath"
 
 	"github.com/corebox-os/corebox/pkg/base/atomicfile"
+	"github.com/corebox-os/corebox/pkg/base/hostnet"
 	"github.com/corebox-os/corebox/pkg/login/lockout"
 	"github.com/corebox-os/corebox/pkg/login/sshconfig"
 	"github.com/corebox-os/corebox/pkg/model/firewall/rules"
@@ -68,7 +69,7 @@ func Running(root string) (lockout.Node, error) {
 		n.SSHD = last.Listening
 	}
 	var err error
-	n.Network, err = Network(root)
+	n.Network, err = hostnet.Read(root)
 	return n, err
 }
 

@@ -1,11 +1,14 @@
-package lockout
+// Package hostnet reads the network around a node: its interfaces, gateways and resolvers, the other nodes,
+// and the clients that have logged in. It also says whether a new bridge would hide one of those.
+// Its functions take the node's root directory, and ask the network namespace of the calling thread.
+//
+// sshd imports it, so it uses no netlink library, which every login would have to initialise.
+package hostnet
 
 import (
 	"fmt"
 	"net/netip"
 	"slices"
-
-	"github.com/corebox-os/corebox/pkg/model/firewall/rules"
 )
 
 // A Network is what a node has, and what it must reach. It leaves out the bridges that boxd has
@@ -25,21 +28,6 @@ type Interface struct {
 	IsLocal   bool // it only holds addresses, as lo and a dummy do: no connection arrives on it
 }
 
-// families is a set of IP versions.
-type families uint8
-
-const (
-	ipv4 families = 1 << iota
-	ipv6
-)
-
-func familyOf(address netip.Addr) families {
-	if address.Is4() {
-		return ipv4
-	}
-	return ipv6
-}
-
 // InterfaceOf returns the interface that has an address.
 func (n *Network) InterfaceOf(address netip.Addr) (Interface, bool) {
 	for _, i := range n.Interfaces {
@@ -50,40 +38,10 @@ func (n *Network) InterfaceOf(address netip.Addr) (Interface, bool) {
 	return Interface{}, false
 }
 
-func (n *Network) isOwn(address netip.Addr) bool {
+// IsOwn reports whether one of the interfaces has an address.
+func (n *Network) IsOwn(address netip.Addr) bool {
 	_, found := n.InterfaceOf(address)
 	return found
-}
-
-func (n *Network) hasOtherNodes() bool {
-	return slices.ContainsFunc(n.Nodes, func(a netip.Addr) bool { return !n.isOwn(a) })
-}
-
-// families returns those in which a connection can arrive on the interfaces of a rule. n may be nil.
-func (n *Network) families(r rules.Rule) (found families) {
-	if n == nil {
-		return ipv4 | ipv6
-	}
-	for _, i := range n.Interfaces {
-		if i.IsLocal || !r.IsOn(i.Name) {
-			continue
-		}
-		for _, address := range i.Addresses {
-			found |= familyOf(address.Addr())
-		}
-	}
-	if found == 0 && r.Interface == "" { // DHCP has not finished
-		return ipv4 | ipv6
-	}
-	return found
-}
-
-// reaches reports whether a listener has an address on the network. n may be nil.
-func (n *Network) reaches(s listener) bool {
-	if n != nil && s.address.IsValid() {
-		return n.isOwn(s.address)
-	}
-	return n.families(rules.Rule{})&s.families != 0
 }
 
 // A vital is an address that no bridge may hide.

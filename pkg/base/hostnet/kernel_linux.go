@@ -1,8 +1,4 @@
-// Package survey collects the facts of a running node for package lockout, and stores what sshd notes for
-// it. Its functions take the node's root directory, and ask the network namespace of the calling thread.
-//
-// sshd imports it, so it uses no netlink library, which every login would have to initialise.
-package survey
+package hostnet
 
 import (
 	"encoding/binary"
@@ -15,29 +11,27 @@ import (
 	"syscall"
 
 	"golang.org/x/sys/unix"
-
-	"github.com/corebox-os/corebox/pkg/login/lockout"
-	"github.com/corebox-os/corebox/pkg/model/privateport"
 )
 
-// containerGroup is the link group that pkg/box/network gives the bridges that it creates.
-const containerGroup = 0x626f78
+// ContainerGroup is the link group that boxd gives the bridges that it creates. Their names
+// would not do: users choose some, and a host's own bridge may be called br-lan.
+const ContainerGroup = 0x626f78
 
 // links are the node's interfaces, without boxd's bridges.
 type links struct {
-	lockout.Network
+	Network
 	indexes    []uint32       // of Interfaces
 	containers []netip.Prefix // the subnets of boxd's bridges
 }
 
-// Network returns what lockout.Check needs.
-func Network(root string) (*lockout.Network, error) {
+// Read returns the interfaces and the nodes.
+func Read(root string) (*Network, error) {
 	l, err := readLinks(root)
 	return &l.Network, err
 }
 
-// Surroundings is Network with the gateways, resolvers and SSH clients.
-func Surroundings(root string) (*lockout.Network, error) {
+// Surroundings is Read with the gateways, resolvers and SSH clients.
+func Surroundings(root string) (*Network, error) {
 	l, err := readLinks(root)
 	if err != nil {
 		return nil, err
@@ -45,8 +39,8 @@ func Surroundings(root string) (*lockout.Network, error) {
 	if l.Gateways, err = readGateways(); err != nil {
 		return nil, err
 	}
-	for _, login := range Logins(root, nil) {
-		l.Clients = append(l.Clients, login.From)
+	for _, login := range Logins(root) {
+		l.Clients = append(l.Clients, login.From.Addr())
 	}
 	l.Gateways, l.Clients = slices.DeleteFunc(l.Gateways, l.isContainer), slices.DeleteFunc(l.Clients, l.isContainer)
 	text, _ := os.ReadFile(filepath.Join(root, "etc/resolv.conf")) // a host may have no resolver
@@ -66,17 +60,17 @@ func (l links) isContainer(address netip.Addr) bool {
 
 // The messages are described in rtnetlink(7).
 func readLinks(root string) (l links, err error) {
-	l.Nodes = privateport.AllNodes(root)
+	l.Nodes = AllNodes(root)
 	var bridges []uint32
 	err = dump(unix.RTM_GETLINK, unix.SizeofIfInfomsg, func(header []byte, a attributes) {
 		index, flags := number(header[4:]), number(header[8:])
-		if number(a[unix.IFLA_GROUP]) == containerGroup {
+		if number(a[unix.IFLA_GROUP]) == ContainerGroup {
 			bridges = append(bridges, index)
 			return
 		}
 		isDummy := unix.ByteSliceToString(parseAttributes(a[unix.IFLA_LINKINFO])[unix.IFLA_INFO_KIND]) == "dummy"
 		l.indexes = append(l.indexes, index)
-		l.Interfaces = append(l.Interfaces, lockout.Interface{Name: unix.ByteSliceToString(a[unix.IFLA_IFNAME]), IsLocal: isDummy || flags&unix.IFF_LOOPBACK != 0})
+		l.Interfaces = append(l.Interfaces, Interface{Name: unix.ByteSliceToString(a[unix.IFLA_IFNAME]), IsLocal: isDummy || flags&unix.IFF_LOOPBACK != 0})
 	})
 	if err != nil {
 		return l, fmt.Errorf("cannot list the network interfaces: %w", err)
