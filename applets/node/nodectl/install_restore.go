@@ -6,6 +6,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"net/netip"
 	"slices"
 	"strings"
 	"sync"
@@ -16,6 +17,7 @@ import (
 	"github.com/corebox-os/corebox/applets/internal/appverb"
 	"github.com/corebox-os/corebox/applets/internal/ctl"
 	"github.com/corebox-os/corebox/applets/internal/repeated"
+	"github.com/corebox-os/corebox/pkg/app/backup/savedcluster"
 	"github.com/corebox-os/corebox/pkg/app/client/apps"
 	"github.com/corebox-os/corebox/pkg/app/client/remoterestic"
 	"github.com/corebox-os/corebox/pkg/app/client/succession"
@@ -24,6 +26,7 @@ import (
 	"github.com/corebox-os/corebox/pkg/cluster/local"
 	"github.com/corebox-os/corebox/pkg/cluster/pki"
 	"github.com/corebox-os/corebox/pkg/cluster/takeover"
+	"github.com/corebox-os/corebox/pkg/model/layout"
 )
 
 // This file is `nodectl install --restore` up to its question. Nothing here changes the server.
@@ -267,6 +270,25 @@ func (r *restoreVerb) chooseContext(store contexts.Store, ownContext string) (st
 	return name, contexts.CheckName(name)
 }
 
+// formerOf returns the ways to the nodes of some saved clusters, and their names.
+func formerOf(clusters []savedcluster.Cluster) (f takeover.Former, names map[netip.Addr]string) {
+	names = map[netip.Addr]string{}
+	for _, c := range clusters {
+		f.CAs += c.CAs
+		for _, n := range c.Nodes {
+			names[n.Address] = n.Name
+			f.HostKeys = append(f.HostKeys, n.SSH.HostKeys...)
+			for _, port := range n.SSH.Ports {
+				f.SSHPorts = append(f.SSHPorts, netip.AddrPortFrom(n.Address, port))
+			}
+		}
+	}
+	for address := range names {
+		f.Ports = append(f.Ports, netip.AddrPortFrom(address, layout.JoinPort), netip.AddrPortFrom(address, layout.InspectPort))
+	}
+	return f, names
+}
+
 // findPredecessors returns the places at which an old cluster responds. It also asks at the addresses of contexts, because
 // the saved ones may be those of a private network.
 func (r *restoreVerb) findPredecessors(server takeover.Login, store contexts.Store) (places []string, err error) {
@@ -274,7 +296,7 @@ func (r *restoreVerb) findPredecessors(server takeover.Login, store contexts.Sto
 	if len(clusters) == 0 {
 		return nil, nil
 	}
-	former, names := takeover.FormerOf(clusters)
+	former, names := formerOf(clusters)
 	ctx, cancel := context.WithCancel(r.ctx.Context)
 	var probe sync.WaitGroup
 	defer probe.Wait()

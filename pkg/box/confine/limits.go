@@ -13,7 +13,6 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/corebox-os/corebox/pkg/base/ruleset"
-	"github.com/corebox-os/corebox/pkg/model/egress"
 	"github.com/corebox-os/corebox/pkg/model/layout"
 )
 
@@ -29,7 +28,7 @@ type Policy struct {
 
 	IsConfined bool // it reaches only what follows
 	Addresses  []netip.Addr
-	Ports      []egress.Port
+	Ports      []Port
 }
 
 // A Client is a source of packets: an address on a bridge, all of a bridge, or a cgroup in the node's network namespace.

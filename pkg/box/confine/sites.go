@@ -9,8 +9,8 @@ import (
 	"github.com/google/nftables/expr"
 	"golang.org/x/sys/unix"
 
+	"github.com/corebox-os/corebox/pkg/model/layout"
 	"github.com/corebox-os/corebox/pkg/model/privateport"
-	"github.com/corebox-os/corebox/pkg/node/tunnel"
 )
 
 // A container leaves its node with the node's address, as the proxy does. So its node marks its SYN segments, and the
@@ -53,7 +53,7 @@ func (l Limits) guardSites(w writer) {
 		w.rule(marks, arrivesThrough(bridge), not(leavesThrough(bridge)), setMark)
 	}
 	if len(l.Marked) > 0 {
-		w.rule(marks, leavesThrough(tunnel.Interface), setMark) // pods get the node's address there too
+		w.rule(marks, leavesThrough(layout.TunnelInterface), setMark) // pods get the node's address there too
 	}
 
 	own := w.base("sites-output", nftables.ChainHookOutput, nftables.ChainPriorityMangle)

@@ -8,7 +8,7 @@ import (
 	"github.com/google/nftables/expr"
 
 	"github.com/corebox-os/corebox/pkg/base/ruleset"
-	"github.com/corebox-os/corebox/pkg/node/tunnel"
+	"github.com/corebox-os/corebox/pkg/model/layout"
 )
 
 const tableName = "corebox-rehearsal"
@@ -47,7 +47,7 @@ func (t table) exceptions() []match {
 		isReply(),
 		equals(meta(expr.MetaKeyOIFGROUP), binaryutil.NativeEndian.PutUint32(Group)),
 		leavesThrough("lo"),
-		leavesThrough(tunnel.Interface),
+		leavesThrough(layout.TunnelInterface),
 	}
 	for _, peer := range t.peers {
 		all = append(all, goesTo(peer))

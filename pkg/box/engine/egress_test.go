@@ -261,7 +261,7 @@ func TestAConfinedContainerReachesOnlyItsApplication(t *testing.T) {
 	check()
 
 	l.expect(false, "worker", otherNode+":5432")
-	require.NoError(t, egress.Ports{"staging": {{Address: netip.MustParseAddrPort(otherNode + ":28000")}}}.Save(l.root))
+	require.NoError(t, confine.Ports{"staging": {{Address: netip.MustParseAddrPort(otherNode + ":28000")}}}.Save(l.root))
 	for deadline := time.Now().Add(10 * time.Second); !l.reaches("worker", otherNode+":5432"); {
 		require.True(t, time.Now().Before(deadline), "its service on the other node stays closed")
 	}

@@ -14,7 +14,6 @@ import (
 
 	"github.com/corebox-os/corebox/pkg/base/ruleset"
 	"github.com/corebox-os/corebox/pkg/box/confine"
-	"github.com/corebox-os/corebox/pkg/model/egress"
 )
 
 // portsInterval is how soon a confined container reaches a new port of its application on another node.
@@ -27,9 +26,9 @@ type limits struct {
 
 	written    *confine.Limits // nil if the kernel may have others
 	seal       ruleset.Seal
-	isUnmarked bool         // the kernel has refused the marks of written
-	ports      egress.Ports // from which the rules were made
-	timer      *time.Timer  // nil until a container is confined
+	isUnmarked bool          // the kernel has refused the marks of written
+	ports      confine.Ports // from which the rules were made
+	timer      *time.Timer   // nil until a container is confined
 
 	isEntranceDue bool // checkEntrances is going to run
 }
@@ -64,7 +63,7 @@ func (n *Networks) writeLimits(strict *member) error {
 	if !n.restored {
 		return nil
 	}
-	n.limits.ports = egress.ReadPorts(nodeRoot())
+	n.limits.ports = confine.ReadPorts(nodeRoot())
 	wanted := n.wantedLimits(n.limits.ports, n.walled && len(clusterNodes()) > 0)
 	n.followPorts(wanted)
 	var failure error
@@ -155,7 +154,7 @@ func (n *Networks) checkPorts() {
 	if !n.restored { // it was closed
 		return
 	}
-	if reflect.DeepEqual(egress.ReadPorts(nodeRoot()), n.limits.ports) {
+	if reflect.DeepEqual(confine.ReadPorts(nodeRoot()), n.limits.ports) {
 		n.limits.timer.Reset(portsInterval)
 		return
 	}

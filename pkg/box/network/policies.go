@@ -75,7 +75,7 @@ func (m *member) addresses() (all []netip.Addr) {
 }
 
 // wantedLimits returns the node's rules, in an order that depends only on their content. The caller holds mu.
-func (n *Networks) wantedLimits(ports egress.Ports, isNode bool) confine.Limits {
+func (n *Networks) wantedLimits(ports confine.Ports, isNode bool) confine.Limits {
 	l := confine.Limits{Policies: map[string]confine.Policy{}}
 	var members []*member
 	for _, id := range slices.Sorted(maps.Keys(n.members)) {
@@ -109,7 +109,7 @@ func (n *Networks) wantedLimits(ports egress.Ports, isNode bool) confine.Limits 
 	return l
 }
 
-func policyOf(l limit, members []*member, ports egress.Ports, metadata []netip.Addr) confine.Policy {
+func policyOf(l limit, members []*member, ports confine.Ports, metadata []netip.Addr) confine.Policy {
 	p := confine.Policy{Metadata: metadata, IsConfined: l.isConfined()}
 	if !p.IsConfined {
 		return p
@@ -154,7 +154,7 @@ func (l limit) seenInside(p confine.Policy) confine.Policy {
 	for _, port := range own {
 		for _, d := range l.detours {
 			if d.To == port.Address.Port() && port.UDP == (d.Protocol == "udp") {
-				p.Ports = append(p.Ports, egress.Port{Address: netip.AddrPortFrom(port.Address.Addr(), d.From), UDP: port.UDP})
+				p.Ports = append(p.Ports, confine.Port{Address: netip.AddrPortFrom(port.Address.Addr(), d.From), UDP: port.UDP})
 			}
 		}
 	}

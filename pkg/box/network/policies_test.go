@@ -35,7 +35,7 @@ func TestAnUnknownAddressGetsTheStrictestPolicyOfItsBridge(t *testing.T) {
 
 func TestAConfinedContainerGetsOnlyWhatItsApplicationHas(t *testing.T) {
 	worker, db := memberAt(2, "copy", egress.Confined), memberAt(3, "copy", egress.NoMetadata)
-	ports := egress.Ports{"copy": {{Address: netip.MustParseAddrPort("192.0.2.2:28000")}}, "other": {{Address: netip.MustParseAddrPort("192.0.2.2:5432")}}}
+	ports := confine.Ports{"copy": {{Address: netip.MustParseAddrPort("192.0.2.2:28000")}}, "other": {{Address: netip.MustParseAddrPort("192.0.2.2:5432")}}}
 	members := []*member{worker, db, memberAt(4, "other", egress.Confined), memberAt(5, "", "")}
 	want := confine.Policy{IsConfined: true, Addresses: append(worker.addresses(), db.addresses()...), Ports: ports["copy"]}
 	require.Equal(t, want, policyOf(worker.limit, members, ports, nil))

@@ -16,9 +16,7 @@ import (
 
 	"golang.org/x/crypto/ssh"
 
-	"github.com/corebox-os/corebox/pkg/app/backup/savedcluster"
 	"github.com/corebox-os/corebox/pkg/cluster/pki"
-	"github.com/corebox-os/corebox/pkg/model/layout"
 )
 
 // A Former cluster is one that a server is about to take the place of.
@@ -30,25 +28,6 @@ type Former struct {
 	// SSHPorts are where a lone node, which may have closed its Ports, shows one of HostKeys. These are fingerprints.
 	SSHPorts []netip.AddrPort
 	HostKeys []string
-}
-
-// FormerOf returns the ways to the nodes of some saved clusters, and their names.
-func FormerOf(clusters []savedcluster.Cluster) (f Former, names map[netip.Addr]string) {
-	names = map[netip.Addr]string{}
-	for _, c := range clusters {
-		f.CAs += c.CAs
-		for _, n := range c.Nodes {
-			names[n.Address] = n.Name
-			f.HostKeys = append(f.HostKeys, n.SSH.HostKeys...)
-			for _, port := range n.SSH.Ports {
-				f.SSHPorts = append(f.SSHPorts, netip.AddrPortFrom(n.Address, port))
-			}
-		}
-	}
-	for address := range names {
-		f.Ports = append(f.Ports, netip.AddrPortFrom(address, layout.JoinPort), netip.AddrPortFrom(address, layout.InspectPort))
-	}
-	return f, names
 }
 
 // Answering returns the addresses at which the cluster answers this host or a server. It only begins a handshake there.

@@ -21,7 +21,7 @@ import (
 
 	"github.com/corebox-os/corebox/pkg/base/atomicfile"
 	"github.com/corebox-os/corebox/pkg/cluster/local"
-	"github.com/corebox-os/corebox/pkg/model/firewall/rules"
+	"github.com/corebox-os/corebox/pkg/login/sshconfig"
 	"github.com/corebox-os/corebox/pkg/model/layout"
 	"github.com/corebox-os/corebox/pkg/node/firewall"
 	"github.com/corebox-os/corebox/pkg/node/tunnel"
@@ -132,7 +132,7 @@ var fixedPorts = []uint16{22, layout.EnginePort, layout.ClientPort, layout.PeerP
 
 // outsidePorts returns the node's own TCP ports that encrypt by themselves, and that a repair of the tunnel needs.
 func (h *Host) outsidePorts() []uint16 {
-	ports := slices.Concat(fixedPorts, rules.SSHPorts(os.DirFS(string(h.Root))))
+	ports := slices.Concat(fixedPorts, sshconfig.Ports(os.DirFS(string(h.Root))))
 	slices.Sort(ports)
 	return slices.Compact(ports)
 }

@@ -2,8 +2,6 @@ package egress
 
 import (
 	"net/netip"
-	"os"
-	"path/filepath"
 	"testing"
 
 	"github.com/stretchr/testify/require"
@@ -17,14 +15,4 @@ func TestMetadataAddresses(t *testing.T) {
 	}
 	_, err = MetadataAddresses("192.0.2.0/24")
 	require.ErrorContains(t, err, MetadataVariable)
-}
-
-func TestPortsLastUntilThereAreNone(t *testing.T) {
-	root := t.TempDir()
-	require.NoError(t, os.MkdirAll(filepath.Dir(root+portsFile), 0o755))
-	ports := Ports{"shop": {{Address: netip.MustParseAddrPort("192.0.2.1:53"), UDP: true}}}
-	require.NoError(t, ports.Save(root))
-	require.Equal(t, ports, ReadPorts(root))
-	require.NoError(t, Ports{}.Save(root))
-	require.NoFileExists(t, root+portsFile)
 }

@@ -70,6 +70,9 @@ const (
 	Engine      Role = "engine"      // the Docker API and nothing else, for box migrate
 )
 
+// TunnelInterface is the WireGuard interface between the nodes.
+const TunnelInterface = "corebox-wg"
+
 // The TCP ports of a node.
 const (
 	EnginePort = 2376

@@ -11,6 +11,7 @@ import (
 
 	"github.com/corebox-os/corebox/pkg/base/atomicfile"
 	"github.com/corebox-os/corebox/pkg/base/hostnet"
+	"github.com/corebox-os/corebox/pkg/login/sshconfig"
 	"github.com/corebox-os/corebox/pkg/model/firewall/rules"
 	"github.com/corebox-os/corebox/pkg/node/change"
 	"github.com/corebox-os/corebox/pkg/node/firewall"
@@ -81,7 +82,7 @@ func (n *Node) RequireNewConnection() error {
 
 // sshConnections returns those from other hosts.
 func (n *Node) sshConnections() []hostnet.Connection {
-	ports := rules.SSHPorts(os.DirFS(n.Root))
+	ports := sshconfig.Ports(os.DirFS(n.Root))
 	return slices.DeleteFunc(hostnet.Connections(n.Root), func(c hostnet.Connection) bool { return !slices.Contains(ports, c.To.Port()) })
 }
 

@@ -12,10 +12,12 @@ package tunnel
 import (
 	"maps"
 	"slices"
+
+	"github.com/corebox-os/corebox/pkg/model/layout"
 )
 
 // Interface is the name of the WireGuard interface.
-const Interface = "corebox-wg"
+const Interface = layout.TunnelInterface
 
 // The UDP ports of which a node takes the first that is free. They are below the kernel's ephemeral ports.
 const (

@@ -13,6 +13,7 @@ import (
 	"github.com/corebox-os/corebox/pkg/app/node/follower"
 	"github.com/corebox-os/corebox/pkg/app/rollout"
 	"github.com/corebox-os/corebox/pkg/app/store/keys"
+	"github.com/corebox-os/corebox/pkg/box/confine"
 	"github.com/corebox-os/corebox/pkg/box/projectdir"
 	"github.com/corebox-os/corebox/pkg/model/egress"
 	"github.com/corebox-os/corebox/pkg/model/project"
@@ -28,19 +29,19 @@ type confinedPorts struct {
 	tasks sync.WaitGroup
 
 	mu        sync.Mutex
-	ports     egress.Ports
+	ports     confine.Ports
 	following map[string]context.CancelFunc // by application
 }
 
 // followConfined keeps the stored ports of an application until the store has told others.
 func followConfined(ctx context.Context, env *Env) *confinedPorts {
 	ctx, cancel := context.WithCancel(ctx)
-	c := &confinedPorts{env: env, ctx: ctx, ports: egress.Ports{}, following: map[string]context.CancelFunc{}}
+	c := &confinedPorts{env: env, ctx: ctx, ports: confine.Ports{}, following: map[string]context.CancelFunc{}}
 	c.stop = func() {
 		cancel()
 		c.tasks.Wait()
 	}
-	maps.Copy(c.ports, egress.ReadPorts(string(env.Root)))
+	maps.Copy(c.ports, confine.ReadPorts(string(env.Root)))
 	known := slices.Collect(maps.Keys(c.ports))
 	for _, l := range projectdir.Locals(string(env.Root)) {
 		known = append(known, l.Group)
@@ -111,7 +112,7 @@ func (c *confinedPorts) follow(ctx context.Context, group string) {
 }
 
 // set only logs an error: a full disk is reported elsewhere, and the next change tries again. The caller holds mu.
-func (c *confinedPorts) set(group string, ports []egress.Port) {
+func (c *confinedPorts) set(group string, ports []confine.Port) {
 	if _, had := c.ports[group]; !had && len(ports) == 0 {
 		return
 	}
@@ -129,7 +130,7 @@ func registeredName(group, name string) string {
 }
 
 // ownPorts returns where the names of an application's services lead, sorted. Another application's name may begin with this one's.
-func ownPorts(group string, r rollout.Rollout, instances []service.Instance) (all []egress.Port) {
+func ownPorts(group string, r rollout.Rollout, instances []service.Instance) (all []confine.Port) {
 	services := slices.Concat(r.Target.Services, r.Stable.Services)
 	for _, i := range instances {
 		isOwn := slices.ContainsFunc(services, func(p project.Placement) bool {
@@ -140,10 +141,10 @@ func ownPorts(group string, r rollout.Rollout, instances []service.Instance) (al
 			continue
 		}
 		for _, address := range i.Addresses {
-			all = append(all, egress.Port{Address: netip.AddrPortFrom(address, i.Port), UDP: i.Protocol == service.UDP})
+			all = append(all, confine.Port{Address: netip.AddrPortFrom(address, i.Port), UDP: i.Protocol == service.UDP})
 		}
 	}
-	slices.SortFunc(all, func(a, b egress.Port) int {
+	slices.SortFunc(all, func(a, b confine.Port) int {
 		return cmp.Or(a.Address.Compare(b.Address), strings.Compare(strconv.FormatBool(a.UDP), strconv.FormatBool(b.UDP)))
 	})
 	return slices.Compact(all)

@@ -13,6 +13,7 @@ import (
 	"github.com/corebox-os/corebox/pkg/app/node/follower"
 	"github.com/corebox-os/corebox/pkg/app/rollout"
 	"github.com/corebox-os/corebox/pkg/app/store/keys"
+	"github.com/corebox-os/corebox/pkg/box/confine"
 	"github.com/corebox-os/corebox/pkg/box/projectdir"
 	"github.com/corebox-os/corebox/pkg/cluster/local"
 	"github.com/corebox-os/corebox/pkg/cluster/storetest"
@@ -31,7 +32,7 @@ func TestAConfinedApplicationGetsOnlyItsOwnPorts(t *testing.T) {
 		Target: rollout.Revision{Services: []project.Placement{{Name: "main_db"}}},
 		Stable: rollout.Revision{Services: []project.Placement{{Name: "leaving"}}},
 	}
-	require.Equal(t, []egress.Port{
+	require.Equal(t, []confine.Port{
 		{Address: netip.AddrPortFrom(node, 53), UDP: true}, {Address: netip.AddrPortFrom(node, 80)}, {Address: netip.AddrPortFrom(node, 28000)},
 	}, ownPorts("shop", r, []service.Instance{
 		at("shop-main-db", 28000, 5432, service.TCP),
@@ -52,7 +53,7 @@ func TestThePortsOfAnApplicationAreFollowedWhileItIsConfined(t *testing.T) {
 		i := service.Instance{Service: "copy-db", Node: "n2", ID: "db", Addresses: []netip.Addr{netip.MustParseAddr("192.0.2.2")}, Port: port, Protocol: service.TCP}
 		get(f.Store.Put(t.Context(), i.Key(), i.Encode()))
 		isStored := func() bool {
-			return slices.Equal(egress.ReadPorts(root)["copy"], []egress.Port{{Address: i.Endpoint()}})
+			return slices.Equal(confine.ReadPorts(root)["copy"], []confine.Port{{Address: i.Endpoint()}})
 		}
 		require.Eventually(t, isStored, 10*time.Second, 10*time.Millisecond)
 	}
@@ -75,8 +76,8 @@ func TestThePortsOfAnApplicationAreFollowedWhileItIsConfined(t *testing.T) {
 
 	c = followConfined(t.Context(), f.Env)
 	defer c.stop()
-	require.NotEmpty(t, egress.ReadPorts(root), "they last for a restart")
+	require.NotEmpty(t, confine.ReadPorts(root), "they last for a restart")
 	awaitPort(5434)
 	turn(c, egress.NoMetadata, 5435)
-	require.Empty(t, egress.ReadPorts(root))
+	require.Empty(t, confine.ReadPorts(root))
 }

@@ -10,7 +10,6 @@ import (
 	"github.com/corebox-os/corebox/pkg/app/backup/savedcluster"
 	"github.com/corebox-os/corebox/pkg/cluster/local"
 	"github.com/corebox-os/corebox/pkg/login/sshconfig"
-	"github.com/corebox-os/corebox/pkg/model/firewall/rules"
 )
 
 // sshServerOf describes the node's sshd. It leaves out what sshd cannot use either, and reports itself.
@@ -22,7 +21,7 @@ func sshServerOf(root local.Root) savedcluster.SSHServer {
 		text, _ := fs.ReadFile(files, path.Join("var/lib/corebox/ssh", name))
 		keys.Private = append(keys.Private, text)
 	}
-	server := savedcluster.SSHServer{Ports: rules.SSHPorts(files)}
+	server := savedcluster.SSHServer{Ports: sshconfig.Ports(files)}
 	for _, text := range keys.Private {
 		if key, err := ssh.ParsePrivateKey(text); err == nil {
 			server.HostKeys = append(server.HostKeys, ssh.FingerprintSHA256(key.PublicKey()))
