@@ -42,10 +42,10 @@ func place(dir string) (subsystem string, line int) {
 	return "", 0
 }
 
-// A rule forbids the packages within from to import those within to, unless they are within except.
+// A rule forbids the packages within from, but not those within exempt, to import those within to, unless they are within except.
 type rule struct {
-	from, to, except []string
-	reason           string
+	from, exempt, to, except []string
+	reason                   string
 }
 
 // rules forbid imports that the order would allow.
@@ -57,6 +57,8 @@ func rules() []rule {
 		}
 		return dirs
 	}
+	inHelper := below("app", "helper backup reconcile composefile")
+	forAllSides := below(backup, "backupset restic savedcluster transfer clustersaver expiry")
 	return []rule{
 		{from: []string{"pkg"}, to: []string{"applets", "scripts"},
 			reason: "pkg is a library; applets and scripts are its callers"},
@@ -75,7 +77,7 @@ func rules() []rule {
 			reason: "containers keep running without a quorum"},
 		{from: inPkg("box/image"), to: inPkg("box"), except: below("box", "image internal/recorddb internal/squashfs"),
 			reason: "the engine is built on the image store"},
-		{from: inPkg("update"), to: inPkg("box kv"), except: below("kv", "config remote quorum"),
+		{from: inPkg("update"), to: inPkg("box kv"), except: append(below("kv", "config remote quorum"), below("box", "entrance httpprobe projectdir")...),
 			reason: "the updater must be able to replace a broken engine or store, so it is only their client"},
 		{from: inPkg("node/plan"), to: inPkg("update"), except: inPkg("update/config"),
 			reason: "checking a config needs the parsers, and not the daemons"},
@@ -87,10 +89,10 @@ func rules() []rule {
 			reason: "what collects facts or writes files decides nothing"},
 		{from: inPkg(reconcile), to: inPkg(backup), except: below(backup, "treecopy dbfile containerfs"),
 			reason: "a backup is built on the node's planner, which shares only the helpers for files with it"},
-		{from: append(below(backup, "policy"), inPkg("app/backup/restic app/backup/backupset")...),
-			to:     append(inPkg("app/helper"), "os", "net/http", "go.etcd.io/etcd", "github.com/moby/moby/client"),
+		{from: below(backup, "internal/policy restic backupset"), except: forAllSides,
+			to:     slices.Concat(inHelper, []string{"os", "net/http", "go.etcd.io/etcd", "github.com/moby/moby/client"}),
 			reason: "what is due, what is kept and what restic's output means are pure functions"},
-		{from: below(backup, "repository"), to: below(backup, "save savecluster restore schedule policy"),
+		{from: below(backup, "internal/repository"), to: below(backup, "save schedule internal/clusterrepo internal/restore internal/policy"),
 			reason: "the client of restic decides nothing, and records nothing in the store"},
 		{from: inPkg("app/composefile"), to: inPkg(reconcile + " " + backup),
 			reason: "the reader also runs on a workstation, which has no containers and no data"},
@@ -99,9 +101,15 @@ func rules() []rule {
 			reason: "a plan and a verdict are pure functions of facts (docs/adr/0167-one-way-for-every-verb.md)"},
 		{from: inPkg("app/client/facts"), to: append(inPkg("app/client/nodeapi cluster/local"), "net/http", "go.etcd.io/etcd"),
 			reason: "facts reach the store and the nodes only through a catalog and package view, which cannot change an application"},
-		{from: below("app", "store client replica node"), to: inPkg("app/helper"),
-			reason: "only the helper process links Compose"},
-		{from: below("app", "store helper"), to: below("app", "client replica node"),
+		{from: []string{"pkg"}, exempt: inHelper, to: inHelper, except: forAllSides,
+			reason: "what changes a node's containers and data runs only in the helper process"},
+		{from: []string{"applets"}, to: inHelper, except: append(inPkg("app/helper"), forAllSides...),
+			reason: "package helper is the only way into the helper process"},
+		{from: forAllSides, to: inHelper, except: forAllSides,
+			reason: "noded and the commands import these packages about backups"},
+		{from: below("app", "backup reconcile composefile"), to: inPkg("app/helper"),
+			reason: "package helper has the verbs, which call the others"},
+		{from: append(inPkg("app/store"), inHelper...), to: below("app", "client replica node"),
 			reason: "all sides import the packages in store and start the helper process, so those import no side"},
 		{from: inPkg("app/client"), to: below("app", "replica node"),
 			reason: "the workstation reaches nodes and the coordinator only through the store and package nodeapi"},
@@ -126,7 +134,7 @@ func broken(rules []rule, dir, imported string) (reasons []string) {
 		reasons = append(reasons, "subsystems depend one way, and "+to+" is not below "+from)
 	}
 	for _, r := range rules {
-		if within(dir, r.from...) && within(imported, r.to...) && !within(imported, r.except...) {
+		if within(dir, r.from...) && !within(dir, r.exempt...) && within(imported, r.to...) && !within(imported, r.except...) {
 			reasons = append(reasons, r.reason)
 		}
 	}
@@ -152,11 +160,14 @@ func TestRulesCanFail(t *testing.T) {
 	for dir, imported := range map[string]string{
 		"pkg/base/size": "pkg/kv/server", "pkg/box/engine": "pkg/kv/remote", "pkg/update/gate": "pkg/node/provision", "pkg/tools/sed": "applets/text/sed",
 		"pkg/node/plan": "pkg/cluster/join", "pkg/cluster/discovery": "pkg/app/rollout", "pkg/app/client/apps": "pkg/noded/agent",
-		"pkg/node/nodedconf": "pkg/cluster/service", "pkg/login/sshd": "pkg/boot", "pkg/noded/agent": "pkg/testbed/need",
-		"pkg/app/store/records":    "pkg/app/client/catalog",
-		"pkg/app/client/facts":     "pkg/app/replica/autoupdate",
-		"pkg/app/node/follower":    "pkg/app/replica/depot",
-		"pkg/app/reconcile/decide": "pkg/app/backup/save",
+		"pkg/model/service": "pkg/cluster/service", "pkg/login/sshd": "pkg/boot", "pkg/noded/agent": "pkg/testbed/need",
+		"pkg/app/store/records":       "pkg/app/client/catalog",
+		"pkg/app/client/facts":        "pkg/app/replica/autoupdate",
+		"pkg/app/node/follower":       "pkg/app/replica/depot",
+		"pkg/app/reconcile/decide":    "pkg/app/backup/save",
+		"pkg/noded/notify":            "pkg/app/reconcile/state",
+		"pkg/app/backup/clustersaver": "pkg/app/backup/operation",
+		"applets/containers/appctl":   "pkg/app/composefile",
 	} {
 		if len(broken(rules(), dir, module+"/"+imported)) == 0 {
 			t.Errorf("no rule keeps %s from importing %s", dir, imported)
@@ -164,10 +175,52 @@ func TestRulesCanFail(t *testing.T) {
 	}
 }
 
+// sourceImports returns what each directory imports, without its tests. Our own packages are directories too.
+func sourceImports(t *testing.T) map[string][]string {
+	all := map[string][]string{}
+	for file, paths := range imports(t) {
+		if strings.HasSuffix(file, "_test.go") {
+			continue
+		}
+		for _, imported := range paths {
+			all[path.Dir(file)] = append(all[path.Dir(file)], strings.TrimPrefix(imported, module+"/"))
+		}
+	}
+	return all
+}
+
+// importers returns the directories that link a package within libraries, each with the import that leads there.
+func importers(all map[string][]string, libraries ...string) map[string]string {
+	found := map[string]string{}
+	for known := -1; known != len(found); {
+		known = len(found)
+		for dir, paths := range all {
+			at := slices.IndexFunc(paths, func(imported string) bool { return within(imported, libraries...) || found[imported] != "" })
+			if at >= 0 {
+				found[dir] = paths[at]
+			}
+		}
+	}
+	return found
+}
+
+// Compose's library takes milliseconds to initialise, and its memory would stay in every daemon.
+func TestOnlyTheHelperLinksCompose(t *testing.T) {
+	linking := importers(sourceImports(t), "github.com/docker/compose", "github.com/compose-spec")
+	require.Contains(t, linking, "pkg/app/reconcile/decide", "it links Compose only through other packages")
+	for dir, through := range linking {
+		isMain := dir == "." || dir == "applets"
+		isHelper := within(dir, inPkg("app/helper app/backup app/reconcile app/composefile")...)
+		if !isMain && !isHelper && dir != "applets/containers/box/compose" {
+			t.Errorf("%s links Compose's library through %s. Start the helper process with pkg/node/helpercall instead.", dir, through)
+		}
+	}
+}
+
 // A rule about a directory that has moved would forbid nothing.
 func TestRulesNameDirectories(t *testing.T) {
 	for _, r := range rules() {
-		for _, dir := range slices.Concat(r.from, r.to, r.except) {
+		for _, dir := range slices.Concat(r.from, r.exempt, r.to, r.except) {
 			if within(dir, "pkg") {
 				require.DirExists(t, "../../"+dir, r.reason)
 			}
