@@ -172,7 +172,7 @@ func (r *restoreVerb) readServer(settings map[string]string) (context string, er
 	if err := json.Unmarshal([]byte(settings["state"]), &r.state); err != nil {
 		return "", fmt.Errorf("cannot read which cluster it is in: %w", err)
 	}
-	var journal succession.Journal
+	var journal succession.CommandJournal
 	_ = json.Unmarshal([]byte(settings["restore"]), &journal) // most nodes have none
 	r.server.Node, r.server.Journal = r.state.Node, journal.OfCluster(fingerprints(r.state.Trust.CAs))
 	store, err := contexts.UserStore()

@@ -69,7 +69,7 @@ func (r *restoreVerb) Take(_ *apps.Procedure, step succession.Step) error {
 }
 
 func (r *restoreVerb) startCluster() error {
-	var journal succession.Journal
+	var journal succession.CommandJournal
 	journal.Snapshot, journal.IsRehearsal = r.saved.Snapshot.ID, r.wanted.IsRehearsal
 	if !r.server.IsMember {
 		if err := r.writeJournal(journal); err != nil {
@@ -91,7 +91,7 @@ func (r *restoreVerb) startCluster() error {
 	return r.writeJournal(journal)
 }
 
-func (r *restoreVerb) writeJournal(journal succession.Journal) error {
+func (r *restoreVerb) writeJournal(journal succession.CommandJournal) error {
 	text, _ := json.Marshal(journal) // no field can fail
 	const script = `cat >"$0.new" && [ -s "$0.new" ] && sync && mv "$0.new" "$0" && sync`
 	_, err := r.node.AsRoot(r.ctx.Context, bytes.NewReader(text), "sh", "-c", script, succession.JournalFile)

@@ -1,5 +1,4 @@
 // Package census reads what a node's Compose groups should run, and what its engine has, for package condition to compare.
-// Package project defines the term part.
 // It runs on each node: package observe calls it in the helper process, and package workload in noded.
 package census
 
@@ -31,13 +30,13 @@ const secretsDir = "/run/corebox/secrets"
 
 // A Census is of the node that has this root directory.
 type Census struct {
-	Root  string
-	parts map[string]project.Service // the parts of the last call of Wants, by ID, without their files
+	Root        string
+	definitions map[string]project.Service // the definitions of the last call of Wants, by ID, without their files
 }
 
 // Wants returns the services of all groups, and why some groups are left out, by name.
 func (c *Census) Wants() (wants []condition.Want, failures map[string]error) {
-	parts, failures := map[string]project.Service{}, map[string]error{}
+	definitions, failures := map[string]project.Service{}, map[string]error{}
 	mounts := NewMounts()
 	for _, l := range projectdir.Locals(c.Root) {
 		a, err := l.Assignment()
@@ -45,20 +44,20 @@ func (c *Census) Wants() (wants []condition.Want, failures map[string]error) {
 			failures[l.Group] = err
 		}
 		for _, assigned := range a.Services {
-			s, known := c.parts[assigned.Part]
+			s, known := c.definitions[assigned.DefinitionID]
 			if !known {
-				s, err = l.Part(assigned.Part)
+				s, err = l.Definition(assigned.DefinitionID)
 			}
 			if !known && err != nil {
 				failures[l.Group] = fmt.Errorf("cannot read service %s: %w", assigned.Name, err)
 				continue
 			}
 			s.Files = nil
-			parts[assigned.Part] = s
+			definitions[assigned.DefinitionID] = s
 			wants = append(wants, WantOf(l, s, mounts))
 		}
 	}
-	c.parts = parts
+	c.definitions = definitions
 	return wants, failures
 }
 

@@ -24,7 +24,7 @@ func accept(t *testing.T, r *reader) error {
 		return err
 	}
 	l := projectdir.Local{Root: t.TempDir(), Group: r.request.Group}
-	require.NoError(t, os.MkdirAll(l.PartPath(""), 0o700))
+	require.NoError(t, os.MkdirAll(l.DefinitionPath(""), 0o700))
 	var a project.Assignment
 	for i, s := range loaded.Services {
 		projecttest.Set(&s, "image", json.RawMessage(`"pinned"`))
@@ -32,15 +32,15 @@ func accept(t *testing.T, r *reader) error {
 		require.NoError(t, err)
 		packed := project.Pack(plain)
 		switch {
-		case len(packed) > project.MaxPart:
+		case len(packed) > project.MaxDefinitionBytes:
 			return fmt.Errorf("service %s has %d bytes", s.Name, len(packed))
 		case !loaded.Placements[i].Matches(project.Facts(nil, "n1", "", true)):
 			return fmt.Errorf("service %s needs the labels %s", s.Name, loaded.Placements[i].Constraints)
 		case len(s.Secrets) > 0:
 			return fmt.Errorf("service %s needs the cluster's secrets %v", s.Name, s.Secrets)
 		}
-		require.NoError(t, os.WriteFile(l.PartPath(s.Name), packed, 0o600))
-		a.Services = append(a.Services, project.Assigned{Name: s.Name, Part: s.Name})
+		require.NoError(t, os.WriteFile(l.DefinitionPath(s.Name), packed, 0o600))
+		a.Services = append(a.Services, project.Assigned{Name: s.Name, DefinitionID: s.Name})
 	}
 	request, err := observe.Request(l, a, spec.Trial)
 	require.NoError(t, err)

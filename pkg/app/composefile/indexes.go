@@ -79,29 +79,29 @@ func (p *pinner) platformsInUse(written string) (all []string) {
 // contentOfIndex changes with the image for each of some platforms. For other architectures, to which the application may
 // move, only the presence of an image counts.
 func contentOfIndex(index *v1.IndexManifest, platforms, others []string) string {
-	var parts []string
+	var identities []string
 	for _, written := range platforms {
 		platform, err := v1.ParsePlatform(written)
 		if err != nil {
 			return ""
 		}
 		if entry, exists := registry.EntryFor(index, *platform); exists {
-			parts = append(parts, entry.Digest.String())
+			identities = append(identities, entry.Digest.String())
 		}
 	}
 	for _, architecture := range others {
 		if _, exists := registry.EntryFor(index, v1.Platform{OS: "linux", Architecture: architecture}); exists {
-			parts = append(parts, architecture)
+			identities = append(identities, architecture)
 		}
 	}
-	parts = slices.Compact(parts)
-	switch len(parts) {
+	identities = slices.Compact(identities)
+	switch len(identities) {
 	case 0:
 		return ""
 	case 1:
-		return parts[0]
+		return identities[0]
 	}
-	return fmt.Sprintf("sha256:%x", sha256.Sum256(fmt.Append(nil, parts)))
+	return fmt.Sprintf("sha256:%x", sha256.Sum256(fmt.Append(nil, identities)))
 }
 
 // throughCache gets the content of a digest only once, unless dir is empty or cannot be written.

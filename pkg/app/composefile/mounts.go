@@ -21,7 +21,7 @@ func onNode(name string) string { return "./" + project.FilesDir + "/" + name }
 
 // placeOf returns where a path of this host is below project.FilesDir.
 func (r *reader) placeOf(source, written string) (string, error) {
-	if rest, inHome := strings.CutPrefix(written, "~"); inHome {
+	if rest, hasTilde := strings.CutPrefix(written, "~"); hasTilde {
 		return path.Join("home", path.Clean("/"+filepath.ToSlash(rest))), nil
 	}
 	relative, err := filepath.Rel(r.project.WorkingDir, source)

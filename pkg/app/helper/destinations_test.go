@@ -58,14 +58,14 @@ func TestABackupStopsNoServiceThatItsPlanKeepsUp(t *testing.T) {
 	deploy := func(live string) {
 		n.says(n.deploy("shop", "services: {db: {<<: *app, "+politely+", volumes: [/rows], x-corebox: {backup: {"+v.settings("db")+", live: "+live+"}}}}"))
 	}
-	assignment, parts := "."+project.AssignmentPath("shop"), "."+project.DataDir+"/shop/parts"
+	assignment, definitions := "."+project.AssignmentPath("shop"), "."+project.DataDir+"/shop/parts"
 	deploy("false")
-	n.sh("cp -a " + assignment + " assignment; cp -a " + parts + " parts")
+	n.sh("cp -a " + assignment + " assignment; cp -a " + definitions + " parts")
 	deploy("true")
 	started := n.start("shop-db-1")
 
 	t.Log("the node has the earlier revision, as before its turn in a rollout")
-	n.sh("cp -a " + assignment + " later; cp -an parts/. " + parts + "; cp -a assignment " + assignment)
+	n.sh("cp -a " + assignment + " later; cp -an parts/. " + definitions + "; cp -a assignment " + assignment)
 	n.refuses("appctl backup -p shop", "whose backup would stop the service")
 	require.Equal(t, started, n.start("shop-db-1"))
 	require.Empty(t, n.sh("ls "+v.dir+"/db"))

@@ -50,7 +50,7 @@ func TestLargeFilesAndAKeptImageAfterAFallback(t *testing.T) {
 	t.Parallel()
 	released := programsOf(t, fallbackRelease)
 	n := newLab(t, "role=shop").first
-	// The video is too large for a part.
+	// The video is too large for a definition.
 	n.sh("mkdir -p site/www site/seed; head -c 30000000 /dev/zero >site/www/video; echo home >site/www/index; echo seed >site/seed/rows")
 	site := n.deploy("site", "services: {web: {<<: *app, volumes: ['./www:/www:ro', ./seed:/seed]}}")
 	n.says(site)

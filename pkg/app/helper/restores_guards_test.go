@@ -96,7 +96,7 @@ func TestASwapIsFinishedAfterAFallback(t *testing.T) {
 	awaitJournal()
 	n.sh("rm -rf " + disk + "/*")
 	fsynctest.Write(t, disk, "a=old b/file=old lost+found/staged/a=new lost+found/staged/c/file=new")
-	require.NoError(t, host.SetJournal(state.Journal{Swaps: []state.Swap{{Path: disk, Staged: disk + "/lost+found/staged", Aside: disk + "/lost+found/aside"}}}))
+	require.NoError(t, host.SetJournal(state.OperationJournal{Swaps: []state.Swap{{Path: disk, Staged: disk + "/lost+found/staged", Aside: disk + "/lost+found/aside"}}}))
 	awaitJournal()
 	require.Equal(t, "a=new c/file=new lost+found/aside/a=old lost+found/aside/b/file=old", fsynctest.Files(t, disk))
 }

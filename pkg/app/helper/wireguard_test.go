@@ -19,20 +19,20 @@ func TestClusterOverWireGuard(t *testing.T) {
 	t.Parallel()
 	need.Programs(t, "wg", "wireguard-go")
 	l := newLab(t, "site=cloud")
-	cloud, home, router := l.first, l.add(), &node{Node: l.Add(), t: t}
+	cloud, behindNAT, router := l.first, l.add(), &node{Node: l.Add(), t: t}
 	cloud.sh("ip address add 203.0.113.1/24 dev eth0; ip link set eth0 mtu 1460")
 	router.sh(`ip address add 203.0.113.2/24 dev eth0; ip address add 192.168.1.1/24 dev eth0; echo 1 >/proc/sys/net/ipv4/ip_forward
 		for link in all eth0; do echo 0 >/proc/sys/net/ipv4/conf/$link/send_redirects; done
 		nft 'table ip home { chain post { type nat hook postrouting priority 100; masquerade random; }; }'`)
-	home.sh("ip address flush dev eth0; ip address add 192.168.1.5/24 dev eth0; ip route add default via 192.168.1.1")
-	home.refuses("nodectl join "+cloud.sh("nodectl ticket --watcher"), "behind NAT")
+	behindNAT.sh("ip address flush dev eth0; ip address add 192.168.1.5/24 dev eth0; ip route add default via 192.168.1.1")
+	behindNAT.refuses("nodectl join "+cloud.sh("nodectl ticket --watcher"), "behind NAT")
 
 	manual, err := os.ReadFile("../../../docs/wireguard.md")
 	require.NoError(t, err)
 	blocks := regexp.MustCompile("(?s)```\\w+\n(.*?)```").FindAllStringSubmatch(string(manual), -1)
 	require.Len(t, blocks, 4)
 	router.sh(blocks[0][1])
-	for i, n := range []*node{cloud, home} {
+	for i, n := range []*node{cloud, behindNAT} {
 		n.startTunnel(regexp.MustCompile(`[A-Z]+\.(KEY|PUB)`).ReplaceAllStringFunc(blocks[1+i][1], func(file string) string {
 			return router.sh("cat " + strings.ToLower(file))
 		}))
@@ -40,10 +40,10 @@ func TestClusterOverWireGuard(t *testing.T) {
 	}
 	cloud.WriteFile("/etc/corebox/firewall.conf", "allow tcp 22\nallow udp 51820\nallow tcp 8001 from nodes\n")
 	cloud.sh("nodectl firewall reload")
-	home.await("1 received", "ping -c1 -W1 10.99.0.1")
+	behindNAT.await("1 received", "ping -c1 -W1 10.99.0.1")
 	commands := strings.Split(strings.ReplaceAll(blocks[3][1], "sudo ", ""), "\n")
 	cloud.says(commands[0], "at 10.99.0.1")
-	home.says(strings.Replace(commands[2], "TOKEN", cloud.sh(commands[1]), 1), "at 10.99.0.2")
+	behindNAT.says(strings.Replace(commands[2], "TOKEN", cloud.sh(commands[1]), 1), "at 10.99.0.2")
 
 	service := func(name, port string) string {
 		return `

@@ -17,7 +17,7 @@ import (
 // close it. The node applies them to its copy. The old host keeps its own as they are.
 
 // Journals returns the journals of the copies of a Match. It must come AFTER Stop.
-func (h *Hold) Journals(ctx context.Context, m Match) (all []transfer.Journal, err error) {
+func (h *Hold) Journals(ctx context.Context, m Match) (all []transfer.SQLiteJournal, err error) {
 	changes := map[string][]string{} // by container
 	for _, c := range m.Copies {
 		found, err := h.site.journalsOf(ctx, c.Use, changes)
@@ -59,7 +59,7 @@ func (c Container) targetOf(source Mount) string {
 }
 
 // journalsOf remembers in changes what each container has written.
-func (s *Site) journalsOf(ctx context.Context, use Use, changes map[string][]string) (all []transfer.Journal, err error) {
+func (s *Site) journalsOf(ctx context.Context, use Use, changes map[string][]string) (all []transfer.SQLiteJournal, err error) {
 	if use.Volume != "" && use.Subpath == "" { // a directory
 		return nil, nil
 	}
@@ -85,7 +85,7 @@ func (s *Site) journalsOf(ctx context.Context, use Use, changes map[string][]str
 				return nil, fmt.Errorf("the containers %s and %s on %s each have a journal of their own for %s; mount its directory there instead", owner, c.Name, s.Host, use.Mount)
 			}
 			owner = c.Name
-			all = append(all, transfer.Journal{Service: use.Service, Target: use.Target, Suffix: suffix, Content: content})
+			all = append(all, transfer.SQLiteJournal{Service: use.Service, Target: use.Target, Suffix: suffix, Content: content})
 		}
 	}
 	return all, nil

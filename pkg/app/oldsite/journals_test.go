@@ -40,7 +40,7 @@ func TestTheJournalOfTheLastWriterMovesIn(t *testing.T) {
 		site.Containers[1].IsActive = isActive
 		found, err := h.Journals(t.Context(), copied)
 		require.NoError(t, err)
-		require.Equal(t, []transfer.Journal{{Service: "web", Target: file.Target, Suffix: "-wal", Content: []byte("commits")}}, found)
+		require.Equal(t, []transfer.SQLiteJournal{{Service: "web", Target: file.Target, Suffix: "-wal", Content: []byte("commits")}}, found)
 	}
 	_, err := h.Journals(t.Context(), Match{Shipped: []Use{use}})
 	require.ErrorContains(t, err, "latest changes are in its container")

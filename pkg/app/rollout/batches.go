@@ -22,16 +22,16 @@ type Batch struct {
 
 func (b Batch) isCanary(node string) bool { return b.IsCanary && slices.Contains(b.Nodes, node) }
 
-// HasCanary reports whether the rollout waits for a node to prove a share of the latest revision.
-func (r Rollout) HasCanary(node, share string) bool {
-	return r.Phase == Rolling && r.Batch.isCanary(node) && documentOf(share) == r.Target.Digest
+// HasCanary reports whether the rollout waits for a node to prove its assignment of the latest revision.
+func (r Rollout) HasCanary(node, ref string) bool {
+	return r.Phase == Rolling && r.Batch.isCanary(node) && documentOf(ref) == r.Target.Digest
 }
 
 // hasBatches is false for a revision that stops, starts or removes services, or moves their data. Services would be down while it waits.
 func (r Rollout) hasBatches() bool {
 	moves := slices.ContainsFunc(r.Target.Services, func(now project.Placement) bool {
 		return slices.ContainsFunc(r.Stable.Services, func(old project.Placement) bool {
-			return old.Name == now.Name && old.Home != project.Home{} && old.Home != now.Home
+			return old.Name == now.Name && old.DataNode != project.DataNode{} && old.DataNode != now.DataNode
 		})
 	})
 	removes := r.Target.Digest == "" && len(r.Stable.Services) > 0

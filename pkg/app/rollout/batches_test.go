@@ -56,11 +56,11 @@ func (f *fleet) known() stage.Known {
 	details := map[string][]stage.Details{}
 	for _, r := range f.Groups["v"].Revisions {
 		for _, s := range r.Services {
-			part := r.Digest + s.Name
+			definitionID := r.Digest + s.Name
 			if s.Name == "db" { // app1web changes only the web of app1
-				part = strings.Replace(part, "web", "", 1)
+				definitionID = strings.Replace(definitionID, "web", "", 1)
 			}
-			details[r.Digest] = append(details[r.Digest], stage.Details{Part: part})
+			details[r.Digest] = append(details[r.Digest], stage.Details{DefinitionID: definitionID})
 		}
 	}
 	return stage.Known{Details: details, Harm: map[string]stage.Harm{"v": harm}, RolloutAges: map[string]time.Duration{"v": f.age}}

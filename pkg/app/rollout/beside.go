@@ -42,5 +42,5 @@ func (d decider) projectOf(turn Turn, n Node) string {
 
 // needsSlot reports whether a turn counts against a group's Parallel.
 func (d decider) needsSlot(group string, n Node, digest string) bool {
-	return !d.sharesNode(group, n) || !d.plan(group).ChangesNothing(d.node(group, n), project.ParseShare(digest))
+	return !d.sharesNode(group, n) || !d.plan(group).ChangesNothing(d.node(group, n), project.ParseAssignmentRef(digest))
 }

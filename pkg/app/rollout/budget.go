@@ -81,9 +81,9 @@ func (r Revision) Needs(all []Node, names []string) (service string, isNeeded bo
 	var theirs, others project.Set
 	for _, n := range all {
 		if slices.Contains(names, n.Name) {
-			theirs |= r.share(n.Labels)
+			theirs |= r.assignedTo(n.Labels)
 		} else {
-			others |= r.share(n.Labels)
+			others |= r.assignedTo(n.Labels)
 		}
 	}
 	for i, s := range r.Services {

@@ -101,7 +101,7 @@ func (r Revision) stopsMoreThan(earlier Revision) bool {
 }
 
 // spreadsHarm reports whether a turn has to wait until the services work again. That of a node which suffers may be its cure.
-func (d decider) spreadsHarm(group string, n Node, next project.Share) bool {
+func (d decider) spreadsHarm(group string, n Node, next project.AssignmentRef) bool {
 	ailments := d.ailments(group)
 	suffers := slices.ContainsFunc(ailments, func(a stage.Ailment) bool { return a.Node == n.Name })
 	return len(ailments) > 0 && !suffers && d.plan(group).OnlySpreads(d.node(group, n), next)

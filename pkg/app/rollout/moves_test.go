@@ -30,7 +30,7 @@ type app struct {
 	once, checked bool
 }
 
-func (a app) part() string {
+func (a app) definitionID() string {
 	return fmt.Sprintf("%s.%s.%s", a.name, a.volume, strings.TrimPrefix(a.lock, "lock")) + a.image
 }
 
@@ -71,9 +71,9 @@ func (s *site) deploy(parallel int, apps ...app) {
 			}
 		}
 		p := project.Placement{Name: a.name, After: a.after, Once: a.once, Constraints: selector(s.t, strings.Join(others, ","))}
-		d := stage.Details{Part: a.part(), Lock: a.lock, Image: a.program, Content: a.program + a.image, HasCheck: a.checked}
+		d := stage.Details{DefinitionID: a.definitionID(), Lock: a.lock, Image: a.program, Content: a.program + a.image, HasCheck: a.checked}
 		if a.volume != "" {
-			p.Home.Node, d.Data = a.nodes, []string{a.volume}
+			p.DataNode.Node, d.Data = a.nodes, []string{a.volume}
 		}
 		if s.wrote[a.program] != a.data() {
 			delete(s.wrote, a.program)
@@ -110,14 +110,14 @@ func (s *site) rest() {
 
 // after returns what a node runs in its turn.
 func (s *site) after(n *Node) (apps []app) {
-	share := project.ParseShare(n.Progress.Turn.Moves["v"].Digest)
-	for i, a := range s.documents[share.Document] {
-		if share.Services.Has(i) {
+	ref := project.ParseAssignmentRef(n.Progress.Turn.Moves["v"].Digest)
+	for i, a := range s.documents[ref.Document] {
+		if ref.Services.Has(i) {
 			apps = append(apps, a)
 		}
 	}
 	for _, old := range s.runs[n.Name] {
-		if share.Keeps(old.part()) && !slices.ContainsFunc(apps, func(a app) bool { return a.name == old.name }) {
+		if ref.Keeps(old.definitionID()) && !slices.ContainsFunc(apps, func(a app) bool { return a.name == old.name }) {
 			apps = append(apps, old)
 		}
 	}
@@ -162,7 +162,7 @@ func (s *site) inUse(n *Node) []app {
 	held := project.Assignment{Document: documentOf(n.Progress.Held["v"])}
 	return slices.DeleteFunc(apps, func(a app) bool {
 		queued := a.lock != "" && slices.Contains(s.known.Queues[n.Name], a.lock)
-		barred := s.known.Bars[n.Name]["v"].Covers(held, project.Assigned{Part: a.part()})
+		barred := s.known.Bars[n.Name]["v"].Covers(held, project.Assigned{DefinitionID: a.definitionID()})
 		return !queued && (!n.Online || barred)
 	})
 }
@@ -210,14 +210,14 @@ func (s *site) write() {
 		return
 	}
 	for _, n := range s.Nodes {
-		shares := []string{n.Progress.Held["v"]}
+		refs := []string{n.Progress.Held["v"]}
 		if n.Progress.Turn != nil {
-			shares = append(shares, n.Progress.Turn.Moves["v"].Digest)
+			refs = append(refs, n.Progress.Turn.Moves["v"].Digest)
 		}
-		for _, text := range shares {
-			share := project.ParseShare(text)
+		for _, text := range refs {
+			ref := project.ParseAssignmentRef(text)
 			for i, a := range s.documents[r.Target.Digest] {
-				if share.Document == r.Target.Digest && share.Services.Has(i) && a.volume != "" {
+				if ref.Document == r.Target.Digest && ref.Services.Has(i) && a.volume != "" {
 					s.wrote[a.program] = a.data()
 				}
 			}
@@ -359,7 +359,7 @@ func TestABarCoversATurnThatWasNotReported(t *testing.T) {
 	s.play("off a", "rolling a:v1+1>v2+3 b:")
 	s.deploy(1, database("b"))
 	s.rest()
-	require.True(t, s.known.Bars["a"]["v"].Covers(project.Assignment{Document: "v2"}, project.Assigned{Part: database("a").part()}))
+	require.True(t, s.known.Bars["a"]["v"].Covers(project.Assignment{Document: "v2"}, project.Assigned{DefinitionID: database("a").definitionID()}))
 }
 
 func TestANewVolumeOnTheSameNodePausesOnceItIsInUse(t *testing.T) {

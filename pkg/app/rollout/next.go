@@ -208,11 +208,11 @@ func retryDelay(failures int) time.Duration {
 // a successor may be running already, so that turn waits for no slot and is never reverted.
 func (s decider) grantStop(p *Progress, n Node, groups []string, busy map[string][]Node) bool {
 	for _, name := range groups {
-		share, needed, due := s.prepare(name, n)
+		ref, needed, due := s.prepare(name, n)
 		if !needed || !due {
 			continue
 		}
-		r, digest := s.Rollouts[name], share.String()
+		r, digest := s.Rollouts[name], ref.String()
 		if r.Goal().For(n.Labels) == "" {
 			digest = ""
 		}
@@ -273,7 +273,7 @@ func (s decider) grant(p *Progress, n Node, groups []string, busy map[string][]N
 		p.Turn.Moves[name] = Move{r.Target.Number, stages[name]}
 		p.Turn.Timeout, p.Turn.Settle = max(p.Turn.Timeout, r.timeout()), max(p.Turn.Settle, r.Limits().Settle)
 		hasChange := p.Held[name] != "" || r.Phase == Reverting
-		cameFromTarget := leadsTo(p.Held[name], r.Target.For(n.Labels)) || s.isAheadOfStable(name, n) || project.ParseShare(p.Held[name]).OnlyStops()
+		cameFromTarget := leadsTo(p.Held[name], r.Target.For(n.Labels)) || s.isAheadOfStable(name, n) || project.ParseAssignmentRef(p.Held[name]).OnlyStops()
 		p.Turn.Restore = p.Turn.Restore && r.goesBack() && cameFromTarget && hasChange
 	}
 	return true

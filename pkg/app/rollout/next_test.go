@@ -62,7 +62,7 @@ func (w *world) step() bool {
 	known := stage.Known{Details: map[string][]stage.Details{}}
 	for _, r := range w.Groups["v"].Revisions { // each changes all its services, so every turn needs a slot
 		for _, s := range r.Services {
-			known.Details[r.Digest] = append(known.Details[r.Digest], stage.Details{Part: r.Digest + s.Name})
+			known.Details[r.Digest] = append(known.Details[r.Digest], stage.Details{DefinitionID: r.Digest + s.Name})
 		}
 	}
 	step, _, due := w.NextKnowing(known)

@@ -62,15 +62,17 @@ func (s Status) afterLoss() string {
 		return "; no site is served under HTTPS; if its node is lost, run 'nodectl replace --lost OLD NEW' or only 'appctl https --node NODE', and change the DNS records"
 	}
 	for _, service := range goal.Services {
-		if service.Home.Node == "" || service.Once {
+		if service.DataNode.Node == "" || service.Once {
 			continue
 		}
 		what := s.Name
-		isElsewhere := func(other project.Placement) bool { return other.Home.Node != "" && other.Home != service.Home }
+		isElsewhere := func(other project.Placement) bool {
+			return other.DataNode.Node != "" && other.DataNode != service.DataNode
+		}
 		if slices.ContainsFunc(goal.Services, isElsewhere) { // that data may not be lost
 			what += " " + service.Name
 		}
-		return fmt.Sprintf("; if %s is lost, run 'nodectl replace --lost %[1]s NEW', or restore only this backup with 'appctl restore -p %s --to NODE'", service.Home.Node, what)
+		return fmt.Sprintf("; if %s is lost, run 'nodectl replace --lost %[1]s NEW', or restore only this backup with 'appctl restore -p %s --to NODE'", service.DataNode.Node, what)
 	}
 	if len(goal.Services) > 0 && strings.HasPrefix(goal.Selector.String(), project.NameLabel+"=") {
 		return fmt.Sprintf("; if that node is lost, run 'nodectl replace --lost OLD NEW' or only 'appctl move -p %s --to NODE'", s.Name)

@@ -33,13 +33,13 @@ func TestAdviceOutlastsTheRemovalOfALostNode(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	for _, c := range []struct{ name, home, advice string }{
+	for _, c := range []struct{ name, dataNode, advice string }{
 		{"shop", "a", "'appctl restore -p shop --to NODE'"},
 		{"blog", "", "'appctl move -p blog --to NODE'"},
 		{project.ProxyGroup, "", "'appctl https --node NODE'"},
 	} {
 		s := Status{Name: c.name}
-		s.Target = Revision{Digest: "v1", Selector: selector, Services: []project.Placement{{Name: "web", Home: project.Home{Node: c.home}}}}
+		s.Target = Revision{Digest: "v1", Selector: selector, Services: []project.Placement{{Name: "web", DataNode: project.DataNode{Node: c.dataNode}}}}
 		for _, s.Members = range [][]Member{{{Node: "a", Selected: true, Down: true}}, nil} {
 			if problem := s.problem(); !strings.Contains(problem, c.advice) {
 				t.Errorf("%s with %v: %q", c.name, s.Members, problem)
@@ -51,7 +51,7 @@ func TestAdviceOutlastsTheRemovalOfALostNode(t *testing.T) {
 func TestAdviceOnALostNodeSparesTheDataOfOthers(t *testing.T) {
 	const want = "'appctl restore -p shop db --to NODE'"
 	s := Status{Name: "shop", Members: []Member{{Node: "a", Selected: true, Down: true}, {Node: "b", Selected: true, Down: true}}}
-	s.Target = Revision{Digest: "v1", Services: []project.Placement{{Name: "db", Home: project.Home{Node: "a"}}, {Name: "web", Home: project.Home{Node: "b"}}}}
+	s.Target = Revision{Digest: "v1", Services: []project.Placement{{Name: "db", DataNode: project.DataNode{Node: "a"}}, {Name: "web", DataNode: project.DataNode{Node: "b"}}}}
 	if problem := s.problem(); !strings.Contains(problem, want) {
 		t.Errorf("with no live node: %q", problem)
 	}

@@ -14,8 +14,8 @@ import (
 
 // This file applies package stage, which orders the services of a Compose project across nodes.
 
-// share returns the services that a node runs.
-func (r Revision) share(labels registry.Labels) (set project.Set) {
+// assignedTo returns the services that a node runs.
+func (r Revision) assignedTo(labels registry.Labels) (set project.Set) {
 	if !r.Selector.Matches(labels) {
 		return 0
 	}
@@ -28,10 +28,10 @@ func (r Revision) share(labels registry.Labels) (set project.Set) {
 }
 
 // documentOf takes what For returns, or what a node holds.
-func documentOf(digest string) string { return project.ParseShare(digest).Document }
+func documentOf(digest string) string { return project.ParseAssignmentRef(digest).Document }
 
 func leadsTo(digest, goal string) bool {
-	return project.ParseShare(digest).LeadsTo(project.ParseShare(goal))
+	return project.ParseAssignmentRef(digest).LeadsTo(project.ParseAssignmentRef(goal))
 }
 
 // has returns the services that a node has as a revision defines them.
@@ -39,7 +39,7 @@ func (n Node) has(group string, r Revision) project.Set {
 	if n.Progress == nil {
 		return 0
 	}
-	held := project.ParseShare(n.Progress.Held[group])
+	held := project.ParseAssignmentRef(n.Progress.Held[group])
 	if held.Document != r.Digest {
 		return 0
 	}
@@ -73,10 +73,10 @@ func (d decider) node(group string, n Node) stage.Node {
 	if n.Progress == nil {
 		return staged
 	}
-	staged.Held = project.ParseShare(n.Progress.Held[group])
+	staged.Held = project.ParseAssignmentRef(n.Progress.Held[group])
 	move, inTurn := n.Progress.moveOf(group)
-	staged.Trying, staged.Leaving = project.ParseShare(move.Digest), inTurn && move.Digest == ""
-	staged.Failed = project.ParseShare(n.Progress.Failures[group].Digest)
+	staged.Trying, staged.Leaving = project.ParseAssignmentRef(move.Digest), inTurn && move.Digest == ""
+	staged.Failed = project.ParseAssignmentRef(n.Progress.Failures[group].Digest)
 	return staged
 }
 
@@ -103,19 +103,19 @@ func (d decider) stage(group string, n Node) (digest string, due bool) {
 		return r.Goal().For(n.Labels), r.Phase != Paused && len(d.ailments(group)) == 0
 	}
 	_, mustStop, _ := d.prepare(group, n)
-	share, due := d.plan(group).Next(d.node(group, n))
-	return share.String(), due && !mustStop && r.Phase != Paused && !d.spreadsHarm(group, n, share)
+	ref, due := d.plan(group).Next(d.node(group, n))
+	return ref.String(), due && !mustStop && r.Phase != Paused && !d.spreadsHarm(group, n, ref)
 }
 
 // prepare is that of the group's plan.
-func (d decider) prepare(group string, n Node) (share project.Share, needed, due bool) {
+func (d decider) prepare(group string, n Node) (ref project.AssignmentRef, needed, due bool) {
 	goal := d.Rollouts[group].Goal()
 	if n.Progress == nil || len(goal.Services) == 0 {
-		return share, false, false
+		return ref, false, false
 	}
 	staged := d.node(group, n)
 	if staged.Held.Document == goal.Digest && n.Progress.Turn == nil {
-		return share, false, false // which spares an idle group its plan
+		return ref, false, false // which spares an idle group its plan
 	}
 	return d.plan(group).Prepare(staged)
 }
@@ -189,9 +189,9 @@ func (d decider) halt(group string, f Failure) Rollout {
 // waysBack returns the advice for the services that the target has put on other nodes.
 func (r Rollout) waysBack(group string, services []string) (advice string) {
 	for _, old := range r.Stable.Services {
-		hasMoved := slices.ContainsFunc(r.Target.Services, func(p project.Placement) bool { return p.Name == old.Name && p.Home != old.Home })
-		if hasMoved && old.Home.Node != "" && slices.Contains(services, old.Name) {
-			advice += fmt.Sprintf("bring it back with 'appctl move -p %s %s --to %s', ", group, old.Name, old.Home.Node)
+		hasMoved := slices.ContainsFunc(r.Target.Services, func(p project.Placement) bool { return p.Name == old.Name && p.DataNode != old.DataNode })
+		if hasMoved && old.DataNode.Node != "" && slices.Contains(services, old.Name) {
+			advice += fmt.Sprintf("bring it back with 'appctl move -p %s %s --to %s', ", group, old.Name, old.DataNode.Node)
 		}
 	}
 	return advice
@@ -202,12 +202,12 @@ func (r Rollout) waysBack(group string, services []string) (advice string) {
 func (s decider) stranded(group string) (Failure, bool) {
 	target := s.Rollouts[group].Target
 	for i, service := range s.revision(target).Services {
-		if !service.Once || service.Home == (project.Home{}) {
+		if !service.Once || service.DataNode == (project.DataNode{}) {
 			continue
 		}
 		for _, n := range s.Nodes {
 			inTurn := n.Progress != nil && n.Progress.Turn != nil // which has a deadline
-			owes := target.share(n.Labels).Has(i) && !n.has(group, target).Has(i)
+			owes := target.assignedTo(n.Labels).Has(i) && !n.has(group, target).Has(i)
 			if owes && !n.Online && !inTurn {
 				reason := fmt.Sprintf("the node is down, and the service %s has to run on it first", service.Name)
 				return Failure{Node: n.Name, Revision: target.Number, Digest: target.For(n.Labels), Reason: reason, Count: 1}, true
@@ -217,12 +217,12 @@ func (s decider) stranded(group string) (Failure, bool) {
 	return Failure{}, false
 }
 
-// repaired puts back what a coordinator of an earlier release drops when it writes a rollout, and copies the homes
+// repaired puts back what a coordinator of an earlier release drops when it writes a rollout, and copies the data nodes
 // that a stored revision has gained.
 func (r Rollout) repaired(group Group) (next Rollout, changed bool) {
 	for _, stored := range group.Revisions {
 		for _, copied := range []*Revision{&r.Target, &r.Stable} {
-			differs := !slices.EqualFunc(stored.Services, copied.Services, func(a, b project.Placement) bool { return a.Home == b.Home })
+			differs := !slices.EqualFunc(stored.Services, copied.Services, func(a, b project.Placement) bool { return a.DataNode == b.DataNode })
 			if stored.Is(*copied) && len(stored.Services) >= len(copied.Services) && differs {
 				copied.Services, changed = stored.Services, true
 			}
@@ -238,20 +238,20 @@ func (r Rollout) repaired(group Group) (next Rollout, changed bool) {
 func (s State) idleService(group string, r Revision) string {
 	var placed, live project.Set
 	for _, n := range s.Nodes {
-		placed |= r.share(n.Labels)
+		placed |= r.assignedTo(n.Labels)
 		if n.Online {
-			live |= r.share(n.Labels)
+			live |= r.assignedTo(n.Labels)
 		}
 	}
 	for i, service := range r.Services {
 		switch {
 		case service.Once, live.Has(i):
-		case placed.Has(i) && service.Home != project.Home{}:
-			return fmt.Sprintf("service %s has no live node: all its nodes are down; if %s is lost, run 'nodectl replace --lost %[2]s NEW', or restore only this backup with 'appctl restore -p %s %[1]s --to NODE'", service.Name, service.Home.Node, group)
+		case placed.Has(i) && service.DataNode != project.DataNode{}:
+			return fmt.Sprintf("service %s has no live node: all its nodes are down; if %s is lost, run 'nodectl replace --lost %[2]s NEW', or restore only this backup with 'appctl restore -p %s %[1]s --to NODE'", service.Name, service.DataNode.Node, group)
 		case placed.Has(i):
 			return fmt.Sprintf("service %s has no live node: all its nodes are down", service.Name)
-		case service.Home != project.Home{}:
-			return fmt.Sprintf("service %s runs nowhere: its data is on %s, which no longer matches; restore that node's labels or, if it is lost, a backup with 'appctl restore -p %s %[1]s --to NODE'; otherwise run 'appctl deploy' with --empty-volumes %[1]s", service.Name, service.Home.Node, group)
+		case service.DataNode != project.DataNode{}:
+			return fmt.Sprintf("service %s runs nowhere: its data is on %s, which no longer matches; restore that node's labels or, if it is lost, a backup with 'appctl restore -p %s %[1]s --to NODE'; otherwise run 'appctl deploy' with --empty-volumes %[1]s", service.Name, service.DataNode.Node, group)
 		default:
 			return fmt.Sprintf("service %s runs nowhere: no node matches its constraints", service.Name)
 		}

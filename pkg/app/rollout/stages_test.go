@@ -30,7 +30,7 @@ func (w *world) setProject(digest string, parallel int, services ...string) {
 		}
 		p.Constraints = selector(w.t, strings.Join(others, ","))
 		if p.Once {
-			p.Home.Node = fields[1]
+			p.DataNode.Node = fields[1]
 		}
 		r.Services = append(r.Services, p)
 	}
@@ -127,7 +127,7 @@ func TestRandomProjectsRollOutInOrder(t *testing.T) {
 
 func (w *world) checkOrder(n *Node) {
 	target := w.Rollouts["v"].Target
-	gets := project.ParseShare(n.Progress.Turn.Moves["v"].Digest).Services
+	gets := project.ParseAssignmentRef(n.Progress.Turn.Moves["v"].Digest).Services
 	for i, service := range target.Services {
 		for _, name := range service.After {
 			j := slices.IndexFunc(target.Services, func(p project.Placement) bool { return p.Name == name })
@@ -135,7 +135,7 @@ func (w *world) checkOrder(n *Node) {
 				continue
 			}
 			for _, other := range w.Nodes {
-				if target.share(other.Labels).Has(j) && !other.has("v", target).Has(j) {
+				if target.assignedTo(other.Labels).Has(j) && !other.has("v", target).Has(j) {
 					w.t.Fatalf("%s starts %s before %s has %s: %s", n.Name, service.Name, other.Name, name, w.describe())
 				}
 			}

@@ -73,28 +73,28 @@ func take[T any](setting, option *T) {
 
 // String describes the strategy to an operator.
 func (s Strategy) String() string {
-	var parts []string
+	var phrases []string
 	if s.Canary.Number > 0 {
-		parts = append(parts, fmt.Sprint("canary ", s.Canary))
+		phrases = append(phrases, fmt.Sprint("canary ", s.Canary))
 	}
 	if s.Soak > 0 {
-		parts = append(parts, fmt.Sprint("soak ", s.Soak))
+		phrases = append(phrases, fmt.Sprint("soak ", s.Soak))
 	}
 	if s.Batch.Number > 0 {
-		parts = append(parts, fmt.Sprint("batches of ", s.Batch))
+		phrases = append(phrases, fmt.Sprint("batches of ", s.Batch))
 	} else {
-		parts = append(parts, fmt.Sprint(s.Parallel, " at a time"))
+		phrases = append(phrases, fmt.Sprint(s.Parallel, " at a time"))
 	}
 	if s.ByLabel != "" {
-		parts = append(parts, "by "+s.ByLabel)
+		phrases = append(phrases, "by "+s.ByLabel)
 	}
 	if s.MaxFailures.Number > 0 {
-		parts = append(parts, fmt.Sprint(s.MaxFailures, " may fail"))
+		phrases = append(phrases, fmt.Sprint(s.MaxFailures, " may fail"))
 	}
 	if len(s.Hold) > 0 {
-		parts = append(parts, "holds back "+Some(s.Hold))
+		phrases = append(phrases, "holds back "+Some(s.Hold))
 	}
-	return strings.Join(parts, "; ")
+	return strings.Join(phrases, "; ")
 }
 
 // holdsBack goes by the latest revision, also after its revert: the stable revision has an operator's older wish.

@@ -1,6 +1,6 @@
 // Package rollout decides how the config of a group reaches its nodes: which node changes
 // next, when a revision is done, and when it halts and is reverted. It has no I/O and no
-// clock; package coordinator stores its values and carries out its steps. Package project defines the term share.
+// clock; package coordinator stores its values and carries out its steps.
 package rollout
 
 import (
@@ -31,11 +31,11 @@ type Revision struct {
 	Patience time.Duration `json:"patience,omitempty"`
 	// Services are those of a Compose project, in the order of their dependencies.
 	Services []project.Placement `json:"services,omitempty"`
-	// Stopped names those that an operator has stopped. Their nodes know that from their parts.
+	// Stopped names those that an operator has stopped. Their nodes know that from their definitions.
 	Stopped []string `json:"stopped,omitempty"`
 	// GivenUp names those among them that a restore has stopped, because they failed to start. The next revision has none.
 	GivenUp []string `json:"givenUp,omitempty"`
-	// Jobs names those that have a schedule, and Locks has the lock of each that has standbys. Both are for readers, who get no parts.
+	// Jobs names those that have a schedule, and Locks has the lock of each that has standbys. Both are for readers, who get no definitions.
 	Jobs  []string          `json:"jobs,omitempty"`
 	Locks map[string]string `json:"locks,omitempty"`
 	// Routes are the names that the proxy for HTTPS serves.
@@ -48,12 +48,12 @@ func (r Revision) Allowance() time.Duration { return cmp.Or(r.Patience, r.Timeou
 // For returns the digest of the document that a node should have, or "" for none. For a Compose
 // project it adds which services the node runs, and needs the labels that placement adds.
 func (r Revision) For(labels registry.Labels) string {
-	share := r.share(labels)
-	runsNothing := len(r.Services) > 0 && share == 0
+	assigned := r.assignedTo(labels)
+	runsNothing := len(r.Services) > 0 && assigned == 0
 	if !r.Selector.Matches(labels) || runsNothing {
 		return ""
 	}
-	return project.Share{Document: r.Digest, Services: share}.String()
+	return project.AssignmentRef{Document: r.Digest, Services: assigned}.String()
 }
 
 // Selects reports whether the selector matches a node, also by the labels that placement adds, such as the node's name.

@@ -159,7 +159,7 @@ func (m *Monitor) readGroups() {
 		a, _ := l.Assignment() // package census reports what is damaged
 		key := fmt.Sprint(m.revision)
 		for _, s := range a.Services {
-			key += " " + s.Part
+			key += " " + s.DefinitionID
 		}
 		groups[l.Group] = m.groups[l.Group]
 		if groups[l.Group].key == key {

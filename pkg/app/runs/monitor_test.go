@@ -28,11 +28,11 @@ func TestAStoppedServiceHasNoTimerToMiss(t *testing.T) {
 		require.NoError(t, os.MkdirAll(filepath.Dir(file), 0o700))
 		require.NoError(t, os.WriteFile(file, content, 0o600))
 	}
-	assign := func(part string, s project.Service) {
+	assign := func(definitionID string, s project.Service) {
 		text, err := json.Marshal(s)
 		require.NoError(t, err)
-		write(l.PartPath(part), project.Pack(text))
-		write(filepath.Join(l.Root, project.AssignmentPath(l.Group)), []byte(`{"services": [{"name": "db", "part": "`+part+`"}]}`))
+		write(l.DefinitionPath(definitionID), project.Pack(text))
+		write(filepath.Join(l.Root, project.AssignmentPath(l.Group)), []byte(`{"services": [{"name": "db", "part": "`+definitionID+`"}]}`))
 	}
 	db := project.Service{Name: "db", Definition: project.NewDefinition(map[string]json.RawMessage{project.TasksKey: json.RawMessage(`{"backup": {"schedule": "daily"}}`)})}
 	m := Monitor{Root: l.Root, Store: emptyStore{}}

@@ -46,7 +46,7 @@ func newShop(t *testing.T, options project.BackupOptions) string {
 		s := project.Service{Name: name, Data: []string{"/srv/" + name}, Definition: project.NewDefinition(map[string]json.RawMessage{"volumes": volumes})}
 		text, err := json.Marshal(s.WithBackupOptions(o))
 		require.NoError(t, err)
-		write(l.PartPath(name), project.Pack(text))
+		write(l.DefinitionPath(name), project.Pack(text))
 	}
 	write(filepath.Join(l.Root, project.AssignmentPath(l.Group)), []byte(`{"services": [{"name": "db", "part": "db"}, {"name": "web", "part": "web"}]}`))
 	return l.Root

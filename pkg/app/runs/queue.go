@@ -46,22 +46,22 @@ func (d demand) with(r Record, schedule string, now time.Time) demand {
 
 func (d demand) isRunning() bool { return d.isClaimed && d.hasProcess }
 
-// A place is what a queue remembers of a group. What runs is not remembered, so it outlasts a restart of noded.
-type place struct {
+// A queueEntry is what a queue remembers of a group. What runs is not remembered, so it outlasts a restart of noded.
+type queueEntry struct {
 	waitsSince time.Time // zero unless the group needs a run
 	started    time.Time
 	queued     time.Time // when it last waited for its first start
 }
 
 // hadTurn reports whether the group was started, and still needs that run.
-func (p place) hadTurn() bool { return !p.waitsSince.IsZero() && !p.started.Before(p.waitsSince) }
+func (p queueEntry) hadTurn() bool { return !p.waitsSince.IsZero() && !p.started.Before(p.waitsSince) }
 
 // A queue has the places by group.
-type queue map[string]place
+type queue map[string]queueEntry
 
 // next returns the group to start now, or "". It also reports whether others wait.
 func (q queue) next(demands map[string]demand, now time.Time) (group string, othersWait bool) {
-	maps.DeleteFunc(q, func(name string, _ place) bool { _, isKnown := demands[name]; return !isKnown })
+	maps.DeleteFunc(q, func(name string, _ queueEntry) bool { _, isKnown := demands[name]; return !isKnown })
 	var waiting []string
 	isStarting, youngestRun := false, patience
 	for name, d := range demands {

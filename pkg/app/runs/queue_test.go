@@ -49,7 +49,7 @@ func newBusyNode(t *testing.T, count int, duration func(string) time.Duration) *
 	for i := range count {
 		l := projectdir.Local{Root: n.root, Group: fmt.Sprintf("app%02d", i)}
 		assignment := filepath.Join(l.Root, project.AssignmentPath(l.Group))
-		for file, content := range map[string][]byte{l.PartPath("db"): project.Pack(db), assignment: []byte(`{"services": [{"name": "db", "part": "db"}]}`)} {
+		for file, content := range map[string][]byte{l.DefinitionPath("db"): project.Pack(db), assignment: []byte(`{"services": [{"name": "db", "part": "db"}]}`)} {
 			require.NoError(t, os.MkdirAll(filepath.Dir(file), 0o700))
 			require.NoError(t, os.WriteFile(file, content, 0o600))
 		}

@@ -1,7 +1,6 @@
 // Package runs has the record of a service's scheduled runs: the runs of a job, or its backups. A timer of
 // systemd only wakes a node. The record in the store says whether a run is due, so each happens once in the
 // cluster, and a run that a node was down for happens late. See docs/adr/0118-schedules.md.
-// Package project defines the term part.
 // A node's helper process writes the records, and noded monitors them. The workstation and the coordinator read them.
 package runs
 

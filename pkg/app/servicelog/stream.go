@@ -56,8 +56,8 @@ func demultiplex(raw io.ReadCloser) io.ReadCloser {
 func ReadLine(r *bufio.Reader) ([]byte, error) {
 	var line []byte
 	for {
-		part, err := r.ReadSlice('\n')
-		line = append(line, part[:min(len(part), MaxLine-len(line))]...)
+		chunk, err := r.ReadSlice('\n')
+		line = append(line, chunk[:min(len(chunk), MaxLine-len(line))]...)
 		if errors.Is(err, bufio.ErrBufferFull) {
 			continue
 		}

@@ -67,7 +67,7 @@ func RestoreImages(ctx context.Context, l projectdir.Local) error {
 	defer func() { _ = boxd.Close() }() // idle connections
 	var failure error
 	for _, assigned := range a.Services {
-		s, err := f.StandIn(assigned.Part)
+		s, err := f.StandIn(assigned.DefinitionID)
 		if err != nil || s.Once { // the repair reports the first, and does not run the second
 			continue
 		}
@@ -223,7 +223,7 @@ func (f *Fetcher) writeArchive(ctx context.Context, to io.Writer, image project.
 }
 
 func (f *Fetcher) writeBlob(ctx context.Context, archive *tar.Writer, path string, blob project.Blob) error {
-	body, err := f.depots.Open(ctx, path+"/"+blob.Digest)
+	body, err := f.replicas.Open(ctx, path+"/"+blob.Digest)
 	if err != nil {
 		return err
 	}

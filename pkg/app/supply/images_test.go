@@ -59,7 +59,7 @@ func replicaOf(t *testing.T, handler http.HandlerFunc) blobstore.Replicas {
 func TestALayerIsLeftOutOnlyIfTheEngineCanDoWithoutIt(t *testing.T) {
 	const layer = "the content of the layer"
 	replicas, blobs := replicaWith(t, "the config", layer)
-	f := &Fetcher{Local: projectdir.Local{Root: t.TempDir(), Group: "shop"}, depots: replicas}
+	f := &Fetcher{Local: projectdir.Local{Root: t.TempDir(), Group: "shop"}, replicas: replicas}
 	file := boxconn.BlobFile(local.Root(f.Root), blobs[1].Digest)
 	require.NoError(t, os.MkdirAll(filepath.Dir(file), 0o700))
 	require.NoError(t, os.WriteFile(file, []byte(layer), 0o600))

@@ -66,7 +66,7 @@ func pull(ctx context.Context, boxd *client.Client, image project.Image, options
 
 func (f *Fetcher) loadSaved(ctx context.Context, boxd *client.Client, image project.Image) error {
 	key := savedcluster.ImageKey(f.Group, image)
-	found, err := f.depots.FindImage(ctx, f.Group, key)
+	found, err := f.replicas.FindImage(ctx, f.Group, key)
 	if err != nil {
 		return err
 	}

@@ -71,7 +71,7 @@ func TestAnImageThatCannotBePulledComesFromTheBackups(t *testing.T) {
 		}))
 		boxd, err := client.New(client.WithHost("tcp://"+engine.Listener.Addr().String()), client.WithAPIVersion("1.44"))
 		require.NoError(t, err)
-		f := &Fetcher{Local: projectdir.Local{Root: t.TempDir(), Group: "shop"}, depots: replicas}
+		f := &Fetcher{Local: projectdir.Local{Root: t.TempDir(), Group: "shop"}, replicas: replicas}
 		err = f.getImage(t.Context(), boxd, image, "")
 		engine.Close()
 		require.Equal(t, c.isLoaded, isLoaded, title)

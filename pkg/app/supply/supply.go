@@ -22,16 +22,16 @@ import (
 // A Fetcher gets things for one group, from the replicas and from registries.
 type Fetcher struct {
 	projectdir.Local
-	depots blobstore.Replicas
+	replicas blobstore.Replicas
 }
 
 // NewFetcher returns a Fetcher that has the node's own credentials.
 func NewFetcher(l projectdir.Local) (*Fetcher, error) {
-	depots, err := blobstore.ReplicasOf(local.Root(l.Root), local.NodeFile)
+	replicas, err := blobstore.ReplicasOf(local.Root(l.Root), local.NodeFile)
 	if err != nil {
 		return nil, err
 	}
-	return &Fetcher{Local: l, depots: depots}, nil
+	return &Fetcher{Local: l, replicas: replicas}, nil
 }
 
 // GetImages prepares the node for services that no revision has given it yet. It replaces each
@@ -54,16 +54,16 @@ func GetImages(ctx context.Context, root local.Root, group string, services []pr
 }
 
 // GetRepository returns a service with only what its repository needs, and gets restic's image. The replicas
-// give out its part only if the node is to run it.
-func GetRepository(ctx context.Context, root local.Root, group, part string) (s project.Service, err error) {
-	if !records.IsHex(part, 32) {
+// give out its definition only if the node is to run it.
+func GetRepository(ctx context.Context, root local.Root, group, definitionID string) (s project.Service, err error) {
+	if !records.IsHex(definitionID, 32) {
 		return s, errors.New("the ID of the service's definition is invalid")
 	}
 	f, err := NewFetcher(projectdir.Local{Root: string(root), Group: group})
 	if err != nil {
 		return s, err
 	}
-	packed, err := f.readPart(ctx, part)
+	packed, err := f.readDefinition(ctx, definitionID)
 	if err != nil {
 		return s, err
 	}
@@ -80,24 +80,24 @@ func GetRepository(ctx context.Context, root local.Root, group, part string) (s 
 func GetBackupAccess(ctx context.Context, root local.Root, group string) (b project.Backup, err error) {
 	ctx, cancel := context.WithTimeout(ctx, time.Minute)
 	defer cancel()
-	depots, err := blobstore.ReplicasOf(root, local.NodeFile)
+	replicas, err := blobstore.ReplicasOf(root, local.NodeFile)
 	if err != nil {
 		return b, err
 	}
-	body, err := depots.Open(ctx, group+"/"+blobstore.Backups)
+	body, err := replicas.Open(ctx, group+"/"+blobstore.Backups)
 	if err != nil {
 		return b, fmt.Errorf("cannot get the credentials for the cluster's backups: %w", err)
 	}
 	defer func() { _ = body.Close() }() // it was only read
-	if json.NewDecoder(io.LimitReader(body, 2*project.MaxPart)).Decode(&b) != nil {
+	if json.NewDecoder(io.LimitReader(body, 2*project.MaxDefinitionBytes)).Decode(&b) != nil {
 		return b, errors.New("cannot read the credentials for the cluster's backups") // json's error may quote them
 	}
 	return b, nil
 }
 
-// Download stores a part on the node, with its files.
+// Download stores a definition on the node, with its files.
 func (f *Fetcher) Download(ctx context.Context, id string) (project.Service, error) {
-	packed, err := f.readPart(ctx, id)
+	packed, err := f.readDefinition(ctx, id)
 	if err != nil {
 		return project.Service{}, err
 	}
@@ -112,21 +112,21 @@ func (f *Fetcher) Download(ctx context.Context, id string) (project.Service, err
 			return s, err
 		}
 	}
-	return s, f.StorePart(id, packed, contents)
+	return s, f.StoreDefinition(id, packed, contents)
 }
 
-func (f *Fetcher) readPart(ctx context.Context, id string) ([]byte, error) {
-	body, err := f.depots.Open(ctx, f.Group+"/"+blobstore.Parts+"/"+id)
+func (f *Fetcher) readDefinition(ctx context.Context, id string) ([]byte, error) {
+	body, err := f.replicas.Open(ctx, f.Group+"/"+blobstore.Definitions+"/"+id)
 	if err != nil {
 		return nil, err
 	}
 	defer func() { _ = body.Close() }() // it was only read
-	return io.ReadAll(io.LimitReader(body, project.MaxPart))
+	return io.ReadAll(io.LimitReader(body, project.MaxDefinitionBytes))
 }
 
 // getArchive returns a service with its files, and their contents in one piece.
 func (f *Fetcher) getArchive(ctx context.Context, s project.Service) (project.Service, []byte, error) {
-	body, err := f.depots.Open(ctx, f.Group+"/"+blobstore.Blobs+"/"+s.Archive.Digest)
+	body, err := f.replicas.Open(ctx, f.Group+"/"+blobstore.Blobs+"/"+s.Archive.Digest)
 	if err != nil {
 		return s, nil, err
 	}

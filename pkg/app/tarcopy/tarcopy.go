@@ -1,6 +1,6 @@
 // Package tarcopy has the archives of `appctl cp`, and Docker's rules for where a copy goes. The client packs and extracts
 // with it, also on macOS and Windows, and the node checks and renames with it. It opens no connection.
-// Package apps calls it on the workstation, and package data in the node's helper process.
+// Package apps calls it on the workstation, and package cp in the node's helper process.
 //
 // An archive has one root: a file or a directory with the source's name, or "." for the content of a directory.
 package tarcopy

@@ -22,8 +22,8 @@ const (
 	Owed    State = "owed"    // the data was on a node that is lost, and no restore has brought it back
 )
 
-// A Place is a volume, a directory or a file in which a service keeps data.
-type Place struct {
+// An Entry describes a place: a volume, a directory or a file in which a service keeps data.
+type Entry struct {
 	Name   string `json:"name"`             // as project.Service.Data has it
 	Target string `json:"target,omitempty"` // in the container
 	// Path is where the node has it, without symbolic links. A volume in the engine's own storage has none.
@@ -38,10 +38,10 @@ type Place struct {
 }
 
 // IsOwed reports whether the data has yet to come back.
-func (p Place) IsOwed() bool { return p.State != Present }
+func (p Entry) IsOwed() bool { return p.State != Present }
 
 // IsOnDataDisk reports whether the place is on another file system than the two that every node has.
-func (p Place) IsOnDataDisk() bool {
+func (p Entry) IsOnDataDisk() bool {
 	return p.MountPoint != "" && p.MountPoint != "/" && p.MountPoint != "/var"
 }
 
@@ -49,11 +49,11 @@ func (p Place) IsOnDataDisk() bool {
 type Service struct {
 	// Loss is the ID of the last lost node or cluster that has had the service's data. A node takes up the debts of a loss once.
 	Loss   string  `json:"loss,omitempty"`
-	Places []Place `json:"places,omitempty"`
+	Places []Entry `json:"places,omitempty"`
 }
 
 // Owes reports whether any of its data is owed.
-func (s Service) Owes() bool { return slices.ContainsFunc(s.Places, Place.IsOwed) }
+func (s Service) Owes() bool { return slices.ContainsFunc(s.Places, Entry.IsOwed) }
 
 // With returns the record after the node has learnt of a service's debt, which may be the zero value.
 func (s Service) With(debt Service) Service {
@@ -74,7 +74,7 @@ func (s Service) With(debt Service) Service {
 }
 
 // Is reports whether two records of one service are about the same place. The name of a volume may differ between nodes.
-func (p Place) Is(other Place) bool {
+func (p Entry) Is(other Entry) bool {
 	switch {
 	case p.Target == "" || other.Target == "":
 		return p.HasNameOf(other)
@@ -85,7 +85,7 @@ func (p Place) Is(other Place) bool {
 }
 
 // HasNameOf is Is for the records of two services.
-func (p Place) HasNameOf(other Place) bool { return mayBeEqual(p.Name, other.Name) }
+func (p Entry) HasNameOf(other Entry) bool { return mayBeEqual(p.Name, other.Name) }
 
 // mayBeEqual compares texts of which one may come from the store. That lacks the value of every variable, so with
 // POSTGRES_USER=postgres a debt has only a part of /var/lib/postgresql.

@@ -13,16 +13,16 @@ import (
 )
 
 var (
-	onDisk = Place{Name: "/var/mnt/data/db", Target: "/data", Path: "/var/mnt/data/db", MountPoint: "/var/mnt/data", State: Present}
-	volume = Place{Name: "shop_logs", Target: "/logs", State: Present}
+	onDisk = Entry{Name: "/var/mnt/data/db", Target: "/data", Path: "/var/mnt/data/db", MountPoint: "/var/mnt/data", State: Present}
+	volume = Entry{Name: "shop_logs", Target: "/logs", State: Present}
 )
 
-func owed(p Place) Place {
+func owed(p Entry) Entry {
 	p.State = Owed
 	return p
 }
 
-func record(loss string, places ...Place) Service { return Service{loss, places} }
+func record(loss string, places ...Entry) Service { return Service{loss, places} }
 
 // The text is a promise. A change may add keys, and must go on reading these.
 func TestTheFormat(t *testing.T) {
@@ -143,8 +143,8 @@ func TestOnlyARecordOfTheSameLossPaysADebt(t *testing.T) {
 }
 
 func TestAPlaceIsKnownWithoutTheValuesOfVariables(t *testing.T) {
-	rows := Place{Name: "/mnt/data/pg", Target: "/var/lib/postgresql/data"}
-	public := func(p Place, hidden ...string) Place {
+	rows := Entry{Name: "/mnt/data/pg", Target: "/var/lib/postgresql/data"}
+	public := func(p Entry, hidden ...string) Entry {
 		return record("", p).Public(func(text string) string { return project.Redact(text, hidden) }).Places[0]
 	}
 	all := [][]string{nil, {"postgres"}, {"postgres", "/mnt/data"}, {rows.Target, "/mnt/data"}}
@@ -153,10 +153,10 @@ func TestAPlaceIsKnownWithoutTheValuesOfVariables(t *testing.T) {
 			require.True(t, public(rows, one...).Is(public(rows, other...)), "%q, %q", one, other)
 		}
 		require.False(t, public(rows, one...).Is(volume), one)
-		require.True(t, public(rows, one...).Is(Place{Name: rows.Name}), "as release 0.8.0 has recorded it")
+		require.True(t, public(rows, one...).Is(Entry{Name: rows.Name}), "as release 0.8.0 has recorded it")
 	}
-	require.False(t, public(rows, "postgres").Is(Place{Name: rows.Name, Target: rows.Target + "/wal"}))
-	require.True(t, Place{Name: rows.Name}.Is(rows))
-	require.False(t, Place{Name: volume.Name}.Is(rows))
-	require.True(t, volume.Is(Place{Name: "renamed", Target: volume.Target}))
+	require.False(t, public(rows, "postgres").Is(Entry{Name: rows.Name, Target: rows.Target + "/wal"}))
+	require.True(t, Entry{Name: rows.Name}.Is(rows))
+	require.False(t, Entry{Name: volume.Name}.Is(rows))
+	require.True(t, volume.Is(Entry{Name: "renamed", Target: volume.Target}))
 }

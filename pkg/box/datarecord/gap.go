@@ -17,7 +17,7 @@ type Disk struct {
 }
 
 // On returns the record of a place whose data is present on a disk.
-func (p Place) On(now Disk) Place {
+func (p Entry) On(now Disk) Entry {
 	p.State, p.IsOptional, p.MountPoint, p.Created = Present, false, now.MountPoint, 0
 	if p.IsOnDataDisk() { // an upgrade replaces the system's own
 		p.Created = now.Created
@@ -40,7 +40,7 @@ const (
 // A Gap is why a service must not start. The zero value is no gap.
 type Gap struct {
 	Reason Reason
-	Place  Place
+	Place  Entry
 	Now    Disk
 	Owed   string // names all owed places, with NotRestored
 }
@@ -49,7 +49,7 @@ type Gap struct {
 func (g Gap) AwaitsDisk() bool { return g.Reason == NoDisk && g.Place.IsOwed() }
 
 // LacksDisk reports whether the place has fallen through to an outer file system.
-func (p Place) LacksDisk(now Disk) bool {
+func (p Entry) LacksDisk(now Disk) bool {
 	outer := strings.TrimSuffix(now.MountPoint, "/") + "/"
 	return now.MountPoint != "" && p.MountPoint != now.MountPoint && strings.HasPrefix(p.MountPoint, outer)
 }
@@ -66,14 +66,14 @@ func (s Service) Gap(look func(path string) Disk) Gap {
 			return Gap{Reason: NoDisk, Place: p, Now: disks[p.Path]}
 		}
 	}
-	if at := slices.IndexFunc(s.Places, Place.IsOwed); at >= 0 {
+	if at := slices.IndexFunc(s.Places, Entry.IsOwed); at >= 0 {
 		return Gap{Reason: NotRestored, Place: s.Places[at], Owed: s.owedNames()}
 	}
 	for _, p := range s.Places {
 		now := disks[p.Path]
 		isOnAnotherDisk := p.MountPoint != "" && now.MountPoint != "" && now.MountPoint != p.MountPoint
 		// An owner who moves data to another disk copies it there, although some of the service's places may be empty.
-		wasCopied := slices.ContainsFunc(s.Places, func(other Place) bool {
+		wasCopied := slices.ContainsFunc(s.Places, func(other Entry) bool {
 			return disks[other.Path].MountPoint == now.MountPoint && !disks[other.Path].IsBlank
 		})
 		isReplaced := p.Created != 0 && now.Created != 0 && now.Created != p.Created

@@ -33,7 +33,7 @@ func (f File) Service() Service {
 		return f.Record
 	}
 	for _, path := range slices.Sorted(maps.Keys(f.Disks)) {
-		f.Record.Places = append(f.Record.Places, Place{Name: path, Path: path, MountPoint: f.Disks[path], State: Present})
+		f.Record.Places = append(f.Record.Places, Entry{Name: path, Path: path, MountPoint: f.Disks[path], State: Present})
 	}
 	return f.Record
 }

@@ -48,8 +48,8 @@ func (s *Streams) Next(buffer []byte) (kind byte, content []byte, err error) {
 func (s *Streams) Write(b []byte) (int, error) {
 	const most = 32 << 10
 	for at := 0; at < len(b); at += most {
-		part := b[at:min(at+most, len(b))]
-		frame := net.Buffers{shim.AppendFrame(nil, shim.Stdin, len(part)), part} // one system call, and no copy
+		packed := b[at:min(at+most, len(b))]
+		frame := net.Buffers{shim.AppendFrame(nil, shim.Stdin, len(packed)), packed} // one system call, and no copy
 		if _, err := frame.WriteTo(s.conn); err != nil {
 			return at, err
 		}

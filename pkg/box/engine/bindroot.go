@@ -33,11 +33,11 @@ func (e *Engine) followDataRoot(r *Record, p *container.MountPoint) error {
 // propagation returns the mode that was requested for a bind mount, or "".
 func (r *Record) propagation(destination string) mount.Propagation {
 	for _, bind := range r.Host.Binds {
-		parts := strings.Split(bind, ":")
-		if len(parts) < 3 || path.Clean(parts[1]) != destination {
+		fields := strings.Split(bind, ":")
+		if len(fields) < 3 || path.Clean(fields[1]) != destination {
 			continue
 		}
-		for option := range strings.SplitSeq(parts[2], ",") {
+		for option := range strings.SplitSeq(fields[2], ",") {
 			if slices.Contains(mount.Propagations, mount.Propagation(option)) {
 				return mount.Propagation(option)
 			}

@@ -127,12 +127,12 @@ func TestEveryHostConfigField(t *testing.T) {
 	}
 	listed := []string{"Resources"}
 	for line := range strings.SplitSeq(strings.TrimSpace(hostFields), "\n") {
-		parts := strings.SplitN(line, " ", 3)
-		name, class := parts[0], parts[1]
+		fields := strings.SplitN(line, " ", 3)
+		name, class := fields[0], fields[1]
 		if listed = append(listed, name); class == "tested" || class == "client" {
 			continue
 		}
-		ask := container.CreateRequest{Config: shell(""), HostConfig: hostConfig(t, fmt.Sprintf("%q: %s", name, parts[2]))}
+		ask := container.CreateRequest{Config: shell(""), HostConfig: hostConfig(t, fmt.Sprintf("%q: %s", name, fields[2]))}
 		var ok bool
 		switch class {
 		case "spec":

@@ -104,8 +104,8 @@ func (l *logReader) read() error {
 	}
 	lines := bufio.NewReaderSize(l.file, 64<<10)
 	for {
-		part, err := lines.ReadBytes('\n')
-		l.rest = append(l.rest, part...)
+		packed, err := lines.ReadBytes('\n')
+		l.rest = append(l.rest, packed...)
 		if err == io.EOF {
 			return nil
 		}
@@ -143,15 +143,15 @@ func parseLine(text []byte) (line Line, err error) {
 	if bytes.HasPrefix(text, []byte("{")) {
 		return line, json.Unmarshal(text, &line)
 	}
-	parts := strings.SplitN(string(text), " ", 4)
-	if len(parts) < 4 {
+	fields := strings.SplitN(string(text), " ", 4)
+	if len(fields) < 4 {
 		return line, errors.New("it is truncated")
 	}
-	line.Stream, line.Log = parts[1], parts[3]
-	if parts[2] == "P" {
+	line.Stream, line.Log = fields[1], fields[3]
+	if fields[2] == "P" {
 		line.Log = strings.TrimSuffix(line.Log, "\n")
 	}
-	line.Time, err = time.Parse(time.RFC3339Nano, parts[0])
+	line.Time, err = time.Parse(time.RFC3339Nano, fields[0])
 	return line, err
 }
 

@@ -180,12 +180,12 @@ func (r *Record) unnamed(p container.MountPoint) bool {
 // source returns what Host.Binds or Host.Mounts names for a mount, if either has it.
 func (r *Record) source(p container.MountPoint) (source string, requested bool) {
 	for _, bind := range r.Host.Binds {
-		parts := strings.Split(bind, ":")
-		if len(parts) == 1 {
-			parts = []string{"", bind}
+		fields := strings.Split(bind, ":")
+		if len(fields) == 1 {
+			fields = []string{"", bind}
 		}
-		if path.Clean(parts[1]) == p.Destination {
-			return parts[0], true
+		if path.Clean(fields[1]) == p.Destination {
+			return fields[0], true
 		}
 	}
 	for _, m := range r.Host.Mounts {
@@ -207,34 +207,34 @@ func volumeOptions(r *Record, target string) mount.VolumeOptions {
 
 // parseBind reads TARGET or SOURCE:TARGET[:OPTIONS], where SOURCE is a folder or the name of a volume.
 func (e *Engine) parseBind(bind string) (p container.MountPoint, err error) {
-	parts := strings.Split(bind, ":")
-	if len(parts) == 1 && path.IsAbs(bind) {
-		parts = []string{NewID(), bind}
+	fields := strings.Split(bind, ":")
+	if len(fields) == 1 && path.IsAbs(bind) {
+		fields = []string{NewID(), bind}
 	}
-	if len(parts) < 2 || len(parts) > 3 || parts[0] == "" {
+	if len(fields) < 2 || len(fields) > 3 || fields[0] == "" {
 		return p, wrong("invalid volume specification: '%s'", bind)
 	}
-	p = container.MountPoint{Type: mount.TypeBind, Source: parts[0], Destination: path.Clean(parts[1]), RW: true}
-	if !path.IsAbs(parts[0]) {
-		if !namePattern().MatchString(parts[0]) {
-			return p, wrong("%q includes invalid characters for a local volume name, only \"[a-zA-Z0-9][a-zA-Z0-9_.-]\" are allowed. If you intended to pass a host directory, use absolute path", parts[0])
+	p = container.MountPoint{Type: mount.TypeBind, Source: fields[0], Destination: path.Clean(fields[1]), RW: true}
+	if !path.IsAbs(fields[0]) {
+		if !namePattern().MatchString(fields[0]) {
+			return p, wrong("%q includes invalid characters for a local volume name, only \"[a-zA-Z0-9][a-zA-Z0-9_.-]\" are allowed. If you intended to pass a host directory, use absolute path", fields[0])
 		}
-		p.Type, p.Name, p.Driver, p.Source, p.Mode = mount.TypeVolume, parts[0], "local", "", shared
+		p.Type, p.Name, p.Driver, p.Source, p.Mode = mount.TypeVolume, fields[0], "local", "", shared
 	} else {
 		p.Source, p.Propagation = hostpath.Resolve(p.Source), mount.PropagationRPrivate
 	}
-	if len(parts) < 3 {
+	if len(fields) < 3 {
 		return p, nil
 	}
-	p.Mode = parts[2]
-	for option := range strings.SplitSeq(parts[2], ",") {
+	p.Mode = fields[2]
+	for option := range strings.SplitSeq(fields[2], ",") {
 		switch {
 		case option == "ro":
 			p.RW = false
 		case slices.Contains(mount.Propagations, mount.Propagation(option)):
 			p.Propagation = mount.Propagation(option)
 		case !slices.Contains([]string{"rw", "z", "Z", "nocopy", "consistent", "cached", "delegated"}, option):
-			return p, wrong("invalid mode: %s", parts[2])
+			return p, wrong("invalid mode: %s", fields[2])
 		}
 	}
 	return p, checkBindMode(p)

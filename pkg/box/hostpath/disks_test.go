@@ -51,7 +51,7 @@ func TestANewFileSystemDoesNotPassForTheOldOne(t *testing.T) {
 
 	insert("old")
 	write()
-	record := datarecord.Service{Places: []datarecord.Place{datarecord.Place{Path: point}.On(look(point))}}
+	record := datarecord.Service{Places: []datarecord.Entry{datarecord.Entry{Path: point}.On(look(point))}}
 	insert("new")
 	require.Equal(t, datarecord.Replaced, record.Gap(look).Reason)
 	write()

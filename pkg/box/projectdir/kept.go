@@ -12,8 +12,8 @@ import (
 
 // Remains are what StateFile says of failed revisions.
 type Remains struct {
-	KeptParts map[string]string
-	Runs      map[string]struct{ HasFailed bool } // by service
+	KeptDefinitions map[string]string                   `json:"KeptParts"`
+	Runs            map[string]struct{ HasFailed bool } // by service
 }
 
 // Remains returns the zero value for a group that the node has never had.
@@ -28,10 +28,10 @@ func (l Local) Remains() (record Remains, err error) {
 	return record, nil
 }
 
-// KeptParts returns the parts of failed revisions that services still run with, by service.
-func (l Local) KeptParts() (map[string]string, error) {
+// KeptDefinitions returns the definitions of failed revisions that services still run with, by service.
+func (l Local) KeptDefinitions() (map[string]string, error) {
 	remains, err := l.Remains()
-	return remains.KeptParts, err
+	return remains.KeptDefinitions, err
 }
 
 // KeptImages returns, by service, the digests of the images that run in the place of the assigned images.
@@ -39,11 +39,11 @@ func (l Local) KeptImages() map[string]string {
 	kept := map[string]string{}
 	a, _ := l.Assignment() // the node's health has what cannot be read
 	for _, s := range a.Services {
-		if _, err := os.Stat(l.Path(originalsDir, s.Part)); err != nil {
+		if _, err := os.Stat(l.Path(originalsDir, s.DefinitionID)); err != nil {
 			continue
 		}
-		assigned, _ := l.Part(s.Part)
-		running, err := l.StandIn(s.Part)
+		assigned, _ := l.Definition(s.DefinitionID)
+		running, err := l.StandIn(s.DefinitionID)
 		if err == nil && running.ImageDigest() != assigned.ImageDigest() {
 			kept[s.Name] = running.ImageDigest()
 		}

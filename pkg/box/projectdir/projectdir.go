@@ -31,8 +31,8 @@ func (l Local) Path(names ...string) string {
 	return filepath.Join(l.Root, project.DataDir, l.Group, filepath.Join(names...))
 }
 
-// PartPath returns the file of a part.
-func (l Local) PartPath(id string) string { return l.Path("parts", id) }
+// DefinitionPath returns the file of a definition.
+func (l Local) DefinitionPath(id string) string { return l.Path("parts", id) }
 
 // Assignment has no services if the node is not in the group.
 func (l Local) Assignment() (project.Assignment, error) {
@@ -50,9 +50,9 @@ func (l Local) Assignment() (project.Assignment, error) {
 	return a, nil
 }
 
-// Service reads a part that the node has.
+// Service reads a definition that the node has.
 func (l Local) Service(id string) (project.Service, error) {
-	s, err := l.Part(id)
+	s, err := l.Definition(id)
 	if err != nil || s.Archive == nil {
 		return s, err
 	}
@@ -66,7 +66,7 @@ func (l Local) Service(id string) (project.Service, error) {
 // Definitions returns the assigned services without the contents of their files. It leaves out a service that cannot be read.
 func (l Local) Definitions(a project.Assignment) (services []project.Service) {
 	for _, assigned := range a.Services {
-		if s, err := l.Part(assigned.Part); err == nil { // package census reports what is damaged
+		if s, err := l.Definition(assigned.DefinitionID); err == nil { // package census reports what is damaged
 			s.Files = nil
 			services = append(services, s)
 		}
@@ -74,31 +74,31 @@ func (l Local) Definitions(a project.Assignment) (services []project.Service) {
 	return services
 }
 
-// Hidden is HiddenOf for all parts that the node has.
+// Hidden is HiddenOf for all definitions that the node has.
 func (l Local) Hidden() []string {
-	entries, _ := os.ReadDir(l.PartPath("")) // without parts nothing is hidden
+	entries, _ := os.ReadDir(l.DefinitionPath("")) // without definitions nothing is hidden
 	var services []project.Service
 	for _, entry := range entries {
-		s, _ := l.Part(entry.Name()) // it may just have been deleted
+		s, _ := l.Definition(entry.Name()) // it may just have been deleted
 		s.Files = nil
 		services = append(services, s)
 	}
 	return project.HiddenOf(l.Group, services...)
 }
 
-// Prune deletes the parts that the assignment does not use. No trial may be open.
+// Prune deletes the definitions that the assignment does not use. No trial may be open.
 func (l Local) Prune() error {
 	a, err := l.Assignment()
 	if err != nil {
 		return err
 	}
-	kept, err := l.KeptParts()
+	kept, err := l.KeptDefinitions()
 	if err != nil {
 		return err
 	}
 	var used []string
 	for _, s := range a.Services {
-		used = append(used, s.Part, kept[s.Name])
+		used = append(used, s.DefinitionID, kept[s.Name])
 	}
-	return l.deletePartsBut(used)
+	return l.deleteDefinitionsBut(used)
 }

@@ -62,7 +62,7 @@ func (d *daemon) barredBy(value []byte) (services []barredService) {
 				continue
 			}
 			barred := barredService{group: group, name: assigned.Name}
-			if s, err := l.Service(assigned.Part); err == nil && s.Lock != nil {
+			if s, err := l.Service(assigned.DefinitionID); err == nil && s.Lock != nil {
 				barred.lock = s.Lock.Name
 			}
 			services = append(services, barred)

@@ -63,19 +63,19 @@ func TestANeededDirectoryMustStay(t *testing.T) {
 	o := order{Disk: disk{Path: "/dev/sda", Volumes: []string{"sda1"}}, Wiped: []disk{{Path: "/dev/sdd"}}, Mounts: []carriedMount{
 		{mounted{Path: "/mnt/disk", Device: "sdb1"}, "/mnt/disk"}, {mounted{Path: "/data", Device: "sdc1"}, "/mnt/data"},
 	}}
-	require.NoError(t, o.checkNeeded("/mnt/disk/backups/", place{"/mnt/disk/backups", "/mnt/disk", "sdb1", true}))
+	require.NoError(t, o.checkNeeded("/mnt/disk/backups/", location{"/mnt/disk/backups", "/mnt/disk", "sdb1", true}))
 	for _, c := range []struct {
 		dir  string
-		at   place
+		at   location
 		want string
 	}{
-		{"/srv/backups", place{"/srv/backups", "/", "sda1", true}, "would be erased"},
-		{"/mnt/old/backups", place{"/mnt/old/backups", "/mnt/old", "sdd", true}, "would be erased"},
-		{"/mnt/disk/link", place{"/srv/backups", "/", "sda1", true}, "would be erased"},
-		{"/mnt/disk/none", place{"/mnt/disk/none", "/mnt/disk", "sdb1", false}, "has no directory"},
-		{"/mnt/nfs/backups", place{"/mnt/nfs/backups", "/mnt/nfs", "", true}, "would not mount /mnt/nfs"},
-		{"/data/backups", place{"/data/backups", "/data", "sdc1", true}, "with --restore /mnt/data/backups"},
-		{"/backups", place{"/mnt/disk/backups", "/mnt/disk", "sdb1", true}, "with --restore /mnt/disk/backups"},
+		{"/srv/backups", location{"/srv/backups", "/", "sda1", true}, "would be erased"},
+		{"/mnt/old/backups", location{"/mnt/old/backups", "/mnt/old", "sdd", true}, "would be erased"},
+		{"/mnt/disk/link", location{"/srv/backups", "/", "sda1", true}, "would be erased"},
+		{"/mnt/disk/none", location{"/mnt/disk/none", "/mnt/disk", "sdb1", false}, "has no directory"},
+		{"/mnt/nfs/backups", location{"/mnt/nfs/backups", "/mnt/nfs", "", true}, "would not mount /mnt/nfs"},
+		{"/data/backups", location{"/data/backups", "/data", "sdc1", true}, "with --restore /mnt/data/backups"},
+		{"/backups", location{"/mnt/disk/backups", "/mnt/disk", "sdb1", true}, "with --restore /mnt/disk/backups"},
 	} {
 		require.ErrorContains(t, o.checkNeeded(c.dir, c.at), c.want, c.dir)
 	}

@@ -17,8 +17,8 @@ import (
 // errNoDirectory says that the old system lacks the directory of a repository.
 var errNoDirectory = errors.New("it has no directory")
 
-// A place is where a directory is stored.
-type place struct {
+// A location is where a directory is stored.
+type location struct {
 	Path   string // without links
 	Mount  string // the mount point above it
 	Device string // the kernel's name, if it is on a block device
@@ -106,7 +106,7 @@ func addressesOf(ctx context.Context, host string) []netip.Addr {
 }
 
 // checkNeeded fails unless the node will have a directory, with its content, under the same name.
-func (o order) checkNeeded(dir string, p place) error {
+func (o order) checkNeeded(dir string, p location) error {
 	const later = "install with --no-cluster first, %s, and then repeat this command"
 	at := slices.IndexFunc(o.Mounts, func(m carriedMount) bool { return m.Path == p.Mount })
 	switch {

@@ -125,11 +125,11 @@ func (s Server) resolve(name string) string {
 	return path.Join("/", strings.TrimPrefix(name, s.path("/")))
 }
 
-func (s Server) placeOf(dir string, st storage) place {
+func (s Server) placeOf(dir string, st storage) location {
 	real := s.resolve(s.path(dir))
 	m := st.mountBelow(real)
 	device, _ := st.deviceOf(m) // it may be on none
-	return place{Path: real, Mount: m.Path, Device: device.Name, Exists: s.has(dir)}
+	return location{Path: real, Mount: m.Path, Device: device.Name, Exists: s.has(dir)}
 }
 
 func (s Server) workloads(st storage) (all []workload) {

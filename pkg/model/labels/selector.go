@@ -24,9 +24,9 @@ func ParseSelector(text string) (Selector, error) {
 	if strings.TrimSpace(text) == "" {
 		return s, nil
 	}
-	for part := range strings.SplitSeq(text, ",") {
+	for field := range strings.SplitSeq(text, ",") {
 		var t term
-		key, value, compares := strings.Cut(strings.TrimSpace(part), "=")
+		key, value, compares := strings.Cut(strings.TrimSpace(field), "=")
 		if compares {
 			key, t.negated = strings.CutSuffix(key, "!")
 			if !t.negated {
@@ -61,11 +61,11 @@ func (t term) String() string {
 }
 
 func (s Selector) String() string {
-	var parts []string
+	var terms []string
 	for _, t := range s {
-		parts = append(parts, t.String())
+		terms = append(terms, t.String())
 	}
-	return strings.Join(parts, ",")
+	return strings.Join(terms, ",")
 }
 
 // MarshalText implements encoding.TextMarshaler.

@@ -34,8 +34,8 @@ func (s Service) exports() map[string]string {
 		if host, dir, isNFS := strings.Cut(volume.Options["device"], ":/"); isNFS {
 			found[volumePrefix+volume.Name] = path.Join(cmp.Or(address, host), dir)
 		}
-		if share, isCIFS := strings.CutPrefix(volume.Options["device"], "//"); isCIFS {
-			found[volumePrefix+volume.Name] = path.Clean(share)
+		if export, isCIFS := strings.CutPrefix(volume.Options["device"], "//"); isCIFS {
+			found[volumePrefix+volume.Name] = path.Clean(export)
 		}
 	}
 	return found

@@ -120,7 +120,7 @@ func (c *Consents) UnmarshalJSON(text []byte) error {
 }
 
 // Release 0.4.0 refuses a manifest with a field that it does not know. So a consent is a key of
-// Manifest.Homes: "consent OPTION PART REVISION". The revision makes a repeated consent a new document.
+// Manifest.DataNodes: "consent OPTION DEFINITION-ID REVISION". The revision makes a repeated consent a new document.
 const consentPrefix = "consent "
 
 const (
@@ -137,7 +137,7 @@ const (
 
 // SetConsents replaces the consents that a manifest has from earlier revisions.
 func (m *Manifest) SetConsents(c Consents, revision int) error {
-	m.Homes = m.WithoutConsents().Homes
+	m.DataNodes = m.WithoutConsents().DataNodes
 	for _, name := range c.ReplaceFiles {
 		if slices.Contains(c.KeepFiles, name) {
 			return fmt.Errorf("give service %s either --%s or --%s", name, replaceFiles, keepFiles)
@@ -155,33 +155,33 @@ func (m *Manifest) SetConsents(c Consents, revision int) error {
 	}
 	for _, e := range m.Services {
 		for _, option := range c.optionsOf(e.Name) {
-			m.Homes[consentKey(option, e, revision)] = Home{}
+			m.DataNodes[consentKey(option, e, revision)] = DataNode{}
 		}
 	}
 	return nil
 }
 
 func consentKey(option string, e Entry, revision int) string {
-	return fmt.Sprintf("%s%s %s %d", consentPrefix, option, e.Part, revision)
+	return fmt.Sprintf("%s%s %s %d", consentPrefix, option, e.DefinitionID, revision)
 }
 
 // WithoutConsents returns a copy that permits nothing.
 func (m Manifest) WithoutConsents() Manifest {
-	homes := map[string]Home{}
-	maps.Copy(homes, m.Homes)
-	maps.DeleteFunc(homes, func(key string, _ Home) bool { return strings.HasPrefix(key, consentPrefix) })
-	m.Homes = homes
+	dataNodes := map[string]DataNode{}
+	maps.Copy(dataNodes, m.DataNodes)
+	maps.DeleteFunc(dataNodes, func(key string, _ DataNode) bool { return strings.HasPrefix(key, consentPrefix) })
+	m.DataNodes = dataNodes
 	return m
 }
 
 // ConsentOf returns what SetConsents has last stored for a service.
 func (m Manifest) ConsentOf(e Entry) Consent {
 	var latest, exactly Consent
-	for key := range m.Homes {
-		var option, part string
+	for key := range m.DataNodes {
+		var option, definitionID string
 		var revision int
-		_, err := fmt.Sscanf(key, consentPrefix+"%s %s %d", &option, &part, &revision)
-		if err != nil || part != e.Part || revision < max(latest.Revision, 1) {
+		_, err := fmt.Sscanf(key, consentPrefix+"%s %s %d", &option, &definitionID, &revision)
+		if err != nil || definitionID != e.DefinitionID || revision < max(latest.Revision, 1) {
 			continue
 		}
 		if revision > latest.Revision {

@@ -8,8 +8,8 @@ import (
 )
 
 func TestAConsentIsForOneServiceOfOneRevision(t *testing.T) {
-	db, web := Entry{Placement: Placement{Name: "db"}, Part: "1"}, Entry{Placement: Placement{Name: "web"}, Part: "12"}
-	m := Manifest{Compose: Format, Services: []Entry{db, web}, Homes: map[string]Home{"hash": {Node: "n1"}}}
+	db, web := Entry{Placement: Placement{Name: "db"}, DefinitionID: "1"}, Entry{Placement: Placement{Name: "web"}, DefinitionID: "12"}
+	m := Manifest{Compose: Format, Services: []Entry{db, web}, DataNodes: map[string]DataNode{"hash": {Node: "n1"}}}
 	plain := m.Encode()
 	require.NoError(t, m.SetConsents(Consents{ReplaceFiles: []string{"db"}}, 2))
 	second := m.Encode()
@@ -28,7 +28,7 @@ func TestAConsentIsForOneServiceOfOneRevision(t *testing.T) {
 }
 
 func TestEveryConsentReachesItsService(t *testing.T) {
-	db, web := Entry{Placement: Placement{Name: "db"}, Part: "1"}, Entry{Placement: Placement{Name: "web"}, Part: "12"}
+	db, web := Entry{Placement: Placement{Name: "db"}, DefinitionID: "1"}, Entry{Placement: Placement{Name: "web"}, DefinitionID: "12"}
 	m, names := Manifest{Services: []Entry{db, web}}, []string{"db"}
 	require.NoError(t, m.SetConsents(Consents{ShareData: names, SplitData: names, Downgrade: names, Adopt: "old_shop"}, 2))
 	require.Equal(t, Consent{ShareData: true, SplitData: true, Downgrade: true, Adopt: "old_shop", Revision: 2}, m.ConsentOf(db))
@@ -37,7 +37,7 @@ func TestEveryConsentReachesItsService(t *testing.T) {
 }
 
 func TestArrivingPermitsNothing(t *testing.T) {
-	db, web := Entry{Placement: Placement{Name: "db"}, Part: "1"}, Entry{Placement: Placement{Name: "web"}, Part: "12"}
+	db, web := Entry{Placement: Placement{Name: "db"}, DefinitionID: "1"}, Entry{Placement: Placement{Name: "web"}, DefinitionID: "12"}
 	names := []string{"db"}
 	require.False(t, Consents{Arriving: names}.IsZero())
 	for want, given := range map[Consent]Consents{
@@ -66,11 +66,11 @@ func TestArrivingPermitsNothing(t *testing.T) {
 
 func TestTheOverridesThatRelease080AddsToArrivingDoNotCount(t *testing.T) {
 	want := Consent{Arriving: true, EmptyVolumes: true, Revision: 2}
-	m := Manifest{Homes: map[string]Home{}}
+	m := Manifest{DataNodes: map[string]DataNode{}}
 	for _, option := range []string{"arriving", "empty-volumes", "keep-files", "downgrade", "exact=arriving", "exact=empty-volumes"} {
-		m.Homes["consent "+option+" 1 2"] = Home{}
+		m.DataNodes["consent "+option+" 1 2"] = DataNode{}
 	}
-	require.Equal(t, want, m.ConsentOf(Entry{Part: "1"}))
+	require.Equal(t, want, m.ConsentOf(Entry{DefinitionID: "1"}))
 
 	const stored = `{"emptyVolumes": true, "keepFiles": true, "downgrade": true, "revision": 2, "arriving": true,
 		"exact": {"emptyVolumes": true, "revision": 2, "arriving": true}}`

@@ -56,10 +56,10 @@ func (s Service) Routes() []Route { return get[[]Route](s, RoutesKey) }
 // CheckHost accepts a DNS name in lower case. That keeps wildcards and Caddy's placeholders out of its config.
 func CheckHost(host string) error {
 	const longest = 230 // with room for a suffix
-	parts := strings.Split(host, ".")
-	isAddress := strings.Trim(parts[len(parts)-1], "0123456789") == ""
-	isInvalid := slices.ContainsFunc(parts, func(part string) bool { return labels.CheckName(part) != nil })
-	if len(host) > longest || len(parts) < 2 || isAddress || isInvalid {
+	domainLabels := strings.Split(host, ".")
+	isAddress := strings.Trim(domainLabels[len(domainLabels)-1], "0123456789") == ""
+	isInvalid := slices.ContainsFunc(domainLabels, func(label string) bool { return labels.CheckName(label) != nil })
+	if len(host) > longest || len(domainLabels) < 2 || isAddress || isInvalid {
 		return fmt.Errorf("%.80q is no name such as shop.example.com: use up to %d letters, digits, hyphens and dots, and Punycode for other letters", host, longest)
 	}
 	if _, err := idna.ToASCII(host); err != nil { // Caddy would refuse its whole config, which has the names of all projects
@@ -75,8 +75,8 @@ type ACME struct {
 	AccountKey string `json:"accountKey"`      // in PEM
 }
 
-// ConfigHome is Caddy's XDG_CONFIG_HOME, relative to ProxyRunDir. With other settings, it must not resume its last config.
-func (a ACME) ConfigHome() string {
+// ConfigDir is Caddy's XDG_CONFIG_HOME, relative to ProxyRunDir. With other settings, it must not resume its last config.
+func (a ACME) ConfigDir() string {
 	return fmt.Sprintf("saved/%.8x", sha256.Sum256([]byte(a.Directory+a.Roots+a.AccountKey)))
 }
 

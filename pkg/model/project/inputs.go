@@ -10,7 +10,7 @@ import (
 	"slices"
 )
 
-// Inputs are what a deploy has read besides the main Compose files and the Files of its services. They are in the part
+// Inputs are what a deploy has read besides the main Compose files and the Files of its services. They are in
 // Manifest.Source, which no node gets. See docs/adr/0204-exporting-a-project.md.
 //
 // A path has slashes. It is relative to the project's directory, unless the project has it as an absolute one.
@@ -38,26 +38,26 @@ func (i Inputs) Encode() []byte {
 	return text
 }
 
-// PackSource returns the part Manifest.Source. The inputs are in the field Extra of further, empty gzip members (RFC 1952, 2.2).
+// PackSource returns what is stored as Manifest.Source. The inputs are in the field Extra of further, empty gzip members (RFC 1952, 2.2).
 // Unpack skips those, so no release prints them with the Compose files.
 func PackSource(composeFiles, inputs []byte) []byte {
-	part := bytes.NewBuffer(Pack(composeFiles))
+	source := bytes.NewBuffer(Pack(composeFiles))
 	for piece := range slices.Chunk(Pack(inputs), math.MaxUint16) {
-		member := gzip.NewWriter(part)
+		member := gzip.NewWriter(source)
 		member.Extra = piece
 		_ = member.Close() // a Buffer does not fail
 	}
-	return part.Bytes()
+	return source.Bytes()
 }
 
-// ErrNoInputs says that release 0.8.0 or an earlier one has stored a part, or that the inputs did not fit into it.
+// ErrNoInputs says that release 0.8.0 or an earlier one has stored the Compose files, or that the inputs did not fit beside them.
 var ErrNoInputs = errors.New("the revision has no record of the project's variables")
 
-// InputsIn returns the Inputs in the part Manifest.Source.
-func InputsIn(part []byte) (inputs Inputs, err error) {
+// InputsIn returns the Inputs in what is stored as Manifest.Source.
+func InputsIn(source []byte) (inputs Inputs, err error) {
 	errDamaged := errors.New("the record of the project's variables is damaged") // json's error may quote a value
 	var packed []byte
-	for rest := bytes.NewReader(part); rest.Len() > 0; {
+	for rest := bytes.NewReader(source); rest.Len() > 0; {
 		member, err := gzip.NewReader(rest)
 		if err != nil {
 			return inputs, errDamaged

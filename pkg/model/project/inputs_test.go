@@ -11,24 +11,24 @@ func TestInputsDoNotShowInTheComposeFiles(t *testing.T) {
 	large := make([]byte, 200_000) // which needs several members
 	_, _ = rand.NewChaCha8([32]byte{}).Read(large)
 	inputs := Inputs{Variables: map[string]string{"A": "secret"}, Files: map[string][]byte{"large.env": large}}
-	part := PackSource([]byte("services: {}"), inputs.Encode())
-	text, err := Unpack(part)
+	source := PackSource([]byte("services: {}"), inputs.Encode())
+	text, err := Unpack(source)
 	require.NoError(t, err)
 	require.Equal(t, "services: {}", string(text))
-	read, err := InputsIn(part)
+	read, err := InputsIn(source)
 	require.NoError(t, err)
 	require.Equal(t, inputs, read)
 
 	_, err = InputsIn(Pack(text))
 	require.ErrorIs(t, err, ErrNoInputs)
-	_, err = InputsIn(part[:len(part)-1000])
+	_, err = InputsIn(source[:len(source)-1000])
 	require.ErrorContains(t, err, "damaged")
 }
 
 func FuzzInputsIn(f *testing.F) {
 	f.Add(PackSource([]byte("services: {}"), Inputs{EnvFile: ".env"}.Encode()))
-	f.Fuzz(func(t *testing.T, part []byte) {
-		if inputs, err := InputsIn(part); err != nil {
+	f.Fuzz(func(t *testing.T, source []byte) {
+		if inputs, err := InputsIn(source); err != nil {
 			require.Zero(t, inputs)
 		}
 	})

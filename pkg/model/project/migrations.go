@@ -13,22 +13,22 @@ import (
 func (m *Manifest) SkipMigrations(names []string) {
 	for _, e := range m.Services {
 		if e.Once && slices.Contains(names, e.Name) {
-			m.Homes[m.skipKey(e)] = Home{}
+			m.DataNodes[m.skipKey(e)] = DataNode{}
 		}
 	}
 }
 
 // Skips reports whether SkipMigrations has named a service.
 func (m Manifest) Skips(e Entry) bool {
-	_, isMarked := m.Homes[m.skipKey(e)]
+	_, isMarked := m.DataNodes[m.skipKey(e)]
 	return isMarked
 }
 
-// skipKey depends on all parts, because release 0.4.0 copies the key into later revisions.
+// skipKey depends on all definitions, because release 0.4.0 copies the key into later revisions.
 func (m Manifest) skipKey(e Entry) string {
 	sum := sha256.New()
 	for _, other := range m.Services {
-		sum.Write([]byte(other.Part))
+		sum.Write([]byte(other.DefinitionID))
 	}
 	return fmt.Sprintf("%sskip=%s/%.8x", consentPrefix, e.Name, sum.Sum(nil))
 }

@@ -35,9 +35,9 @@ type Assignment struct {
 
 // Assigned is a service of an Assignment.
 type Assigned struct {
-	Name     string `json:"name"`
-	Part     string `json:"part"`
-	Balanced bool   `json:"balanced,omitempty"`
+	Name         string `json:"name"`
+	DefinitionID string `json:"part"`
+	Balanced     bool   `json:"balanced,omitempty"`
 	// Changed says that the trial which wrote the assignment depends on this service.
 	Changed bool `json:"changed,omitempty"`
 	// Ran is the document for which a service that runs once has had its turn.

@@ -28,8 +28,8 @@ func Facts(own labels.Labels, name, machine string, replica bool) labels.Labels 
 	return all
 }
 
-// A Home is one node. The machine ID tells it from a successor of the same name, whose disk is empty.
-type Home struct {
+// A DataNode is the node that has a service's data. The machine ID tells it from a successor of the same name, whose disk is empty.
+type DataNode struct {
 	Node    string `json:"node"`
 	Machine string `json:"machine"`
 }
@@ -38,15 +38,15 @@ type Home struct {
 type Placement struct {
 	Name        string          `json:"name"`
 	Constraints labels.Selector `json:"constraints,omitempty"`
-	Home        Home            `json:"home,omitzero"` // if set, it runs nowhere else
+	DataNode    DataNode        `json:"home,omitzero"` // if set, it runs nowhere else
 	After       []string        `json:"after,omitempty"`
 	Once        bool            `json:"once,omitempty"`
 }
 
 // Matches takes the Facts of a node that the group selects.
 func (p Placement) Matches(facts labels.Labels) bool {
-	atHome := p.Home == Home{} || p.Home == Home{facts[NameLabel], facts[MachineLabel]}
-	return atHome && p.Constraints.Matches(facts)
+	isAllowed := p.DataNode == DataNode{} || p.DataNode == DataNode{facts[NameLabel], facts[MachineLabel]}
+	return isAllowed && p.Constraints.Matches(facts)
 }
 
 // A Set has bit i for the ith service of a Manifest.
@@ -55,45 +55,45 @@ type Set uint64
 // Has reports whether the ith service is in the set.
 func (s Set) Has(i int) bool { return s&(1<<i) != 0 }
 
-// A Share is what a node runs of a document. As text it takes the place of the document's digest
+// An AssignmentRef says which services of a document a node runs. As text it replaces the document's digest
 // in a rollout, so that other labels mean a turn, and so that release 0.3.0 finds no such document.
-type Share struct {
+type AssignmentRef struct {
 	Document string
 	Services Set // empty for a document that is no Manifest
 	// Partial says that the node's other services stay as they are, until a later turn.
 	Partial bool
-	// keeps has the parts that stay in a share that only stops services, shortened and joined by commas.
+	// keeps has the IDs of the definitions that stay if the assignment only stops services, shortened and joined by commas.
 	keeps string
-	// Fetches are the services whose images such a share gets first, for a later turn.
+	// Fetches are the services whose images such an assignment gets first, for a later turn.
 	Fetches Set
 }
 
-// shortPart is enough of a part's ID to tell it from the others of its group.
-func shortPart(id string) string { return id[:min(len(id), 12)] }
+// shortID is enough of a definition's ID to tell it from the others of its group.
+func shortID(id string) string { return id[:min(len(id), 12)] }
 
 // StopAllBut returns the step towards a document that starts nothing, and leaves a node only the
-// services with these parts.
-func StopAllBut(document string, parts []string) Share {
+// services with these definitions.
+func StopAllBut(document string, definitionIDs []string) AssignmentRef {
 	var short []string
-	for _, id := range parts {
-		short = append(short, shortPart(id))
+	for _, id := range definitionIDs {
+		short = append(short, shortID(id))
 	}
 	slices.Sort(short)
-	return Share{Document: document, Partial: true, keeps: strings.Join(slices.Compact(short), ",")}
+	return AssignmentRef{Document: document, Partial: true, keeps: strings.Join(slices.Compact(short), ",")}
 }
 
-// OnlyStops reports whether the share is a result of StopAllBut.
-func (s Share) OnlyStops() bool { return s.Partial && s.Services == 0 }
+// OnlyStops reports whether the assignment is a result of StopAllBut.
+func (s AssignmentRef) OnlyStops() bool { return s.Partial && s.Services == 0 }
 
-// Keeps reports whether a service that the share does not have may stay on the node.
-func (s Share) Keeps(part string) bool {
+// Keeps reports whether a service that the assignment does not have may stay on the node.
+func (s AssignmentRef) Keeps(definitionID string) bool {
 	if s.OnlyStops() {
-		return slices.Contains(strings.Split(s.keeps, ","), shortPart(part))
+		return slices.Contains(strings.Split(s.keeps, ","), shortID(definitionID))
 	}
 	return s.Partial
 }
 
-func (s Share) String() string {
+func (s AssignmentRef) String() string {
 	switch {
 	case s.Fetches != 0:
 		return fmt.Sprintf("%s+0+%s+%x", s.Document, s.keeps, uint64(s.Fetches))
@@ -105,21 +105,21 @@ func (s Share) String() string {
 	return fmt.Sprintf("%s+%x", s.Document, uint64(s.Services))
 }
 
-// ParseShare undoes String.
-func ParseShare(text string) Share {
+// ParseAssignmentRef undoes String.
+func ParseAssignmentRef(text string) AssignmentRef {
 	document, rest, _ := strings.Cut(text, "+")
 	digits, keeps, partial := strings.Cut(rest, "+")
 	services, err := strconv.ParseUint(digits, 16, 64)
 	if err != nil {
-		return Share{Document: document}
+		return AssignmentRef{Document: document}
 	}
 	keeps, digits, _ = strings.Cut(keeps, "+")
 	fetches, _ := strconv.ParseUint(digits, 16, 64) // most have none
-	return Share{document, Set(services), partial, keeps, Set(fetches)}
+	return AssignmentRef{document, Set(services), partial, keeps, Set(fetches)}
 }
 
-// LeadsTo reports whether a share is the goal, or a step towards it.
-func (s Share) LeadsTo(goal Share) bool {
+// LeadsTo reports whether an assignment is the goal, or a step towards it.
+func (s AssignmentRef) LeadsTo(goal AssignmentRef) bool {
 	isStep := s.Partial && s.Document == goal.Document && s.Services&^goal.Services == 0
 	return s == goal || isStep
 }

@@ -7,11 +7,11 @@
 //
 // The packages that handle projects use these terms:
 //
-//   - A part is a service's definition with its values and files, or the project's Compose files. Each has a
-//     key of its own in the store, so that a node gets only the parts of its services.
-//   - A node earns a part if its labels entitle it to read that part.
-//   - A share is the set of a revision's services that one node is to run.
-//   - A home is the node that has a service's data.
+//   - A service's definition includes its values and files. Each definition, like the project's Compose files, has a
+//     key of its own in the store, so that a node gets only the definitions of its services.
+//   - A node earns a definition if its labels entitle it to read that definition.
+//   - An assignment is the set of a revision's services that one node is to run.
+//   - A service's data node is the node that has its data.
 package project
 
 import (
@@ -30,35 +30,35 @@ import (
 
 // The limits of a project.
 const (
-	MaxServices  = 64   // a Share has a bit for each
-	MaxReplicas  = 1000 // of a service on one node; a bridge has 1,023 ports
-	MaxFiles     = 10000
-	MaxFileBytes = 64 << 20 // of the files of one service
-	MaxPart      = 1 << 20  // compressed, which is what the store takes in one request
-	maxUnpacked  = 32 << 20
+	MaxServices        = 64   // a Set has a bit for each
+	MaxReplicas        = 1000 // of a service on one node; a bridge has 1,023 ports
+	MaxFiles           = 10000
+	MaxFileBytes       = 64 << 20 // of the files of one service
+	MaxDefinitionBytes = 1 << 20  // compressed, which is what the store takes in one request
+	maxUnpacked        = 32 << 20
 )
 
-// Format is the version of a Manifest and its parts.
+// Format is the version of a Manifest and its definitions.
 const Format = 1
 
 // A Manifest is the document of a revision. Every node can read it, so it has no value from the
-// project's files. Such values are in parts, which have keyed hashes as their IDs.
+// project's files. Such values are in definitions, which have keyed hashes as their IDs.
 type Manifest struct {
 	Compose  int     `json:"compose"` // Format; it is the first key, which IsManifest relies on
-	Source   string  `json:"source"`  // the part that has the Compose files as they were written
+	Source   string  `json:"source"`  // the ID of the Compose files as they were written
 	Services []Entry `json:"services"`
-	// Homes says which node has a volume or a directory, by the keyed hash of its name. It keeps
-	// the homes that earlier revisions used.
-	Homes map[string]Home `json:"homes,omitempty"`
+	// DataNodes says which node has a volume or a directory, by the keyed hash of its name. It keeps
+	// the data nodes that earlier revisions used.
+	DataNodes map[string]DataNode `json:"homes,omitempty"`
 }
 
 // An Entry is a service in a Manifest. It comes AFTER the services that it depends on.
 type Entry struct {
 	Placement
-	Part     string   `json:"part"`
-	Private  bool     `json:"private,omitempty"`  // only labels that an operator granted earn the part
-	Balanced bool     `json:"balanced,omitempty"` // its name resolves to all nodes, also where it runs
-	Blobs    []string `json:"blobs,omitempty"`    // the digests of its Archive and of the files of its built images
+	DefinitionID string   `json:"part"`
+	Private      bool     `json:"private,omitempty"`  // only labels that an operator granted earn the definition
+	Balanced     bool     `json:"balanced,omitempty"` // its name resolves to all nodes, also where it runs
+	Blobs        []string `json:"blobs,omitempty"`    // the digests of its Archive and of the files of its built images
 }
 
 // IsManifest tells a Manifest from the other kinds of config.
@@ -92,7 +92,7 @@ func decodeStrictly[T Manifest | Service](r io.Reader, into *T) error {
 	return decoder.Decode(into)
 }
 
-// A Service is the part that a node needs to run one service.
+// A Service is the definition of a service: all that a node needs to run it.
 type Service struct {
 	Name       string            `json:"name"`
 	Definition Definition        `json:"definition"`
@@ -203,7 +203,7 @@ type Lock struct {
 	Container string `json:"container"`
 }
 
-// Pack returns a part as it is stored.
+// Pack returns a definition as it is stored.
 func Pack(plain []byte) []byte {
 	var packed bytes.Buffer
 	w := gzip.NewWriter(&packed)
@@ -221,7 +221,7 @@ func Unpack(packed []byte) ([]byte, error) {
 	return io.ReadAll(io.LimitReader(r, maxUnpacked))
 }
 
-// ParseService reads a stored part.
+// ParseService reads a stored definition.
 func ParseService(packed []byte) (Service, error) {
 	var s Service
 	plain, err := Unpack(packed)

@@ -7,20 +7,20 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-func FuzzShare(f *testing.F) {
+func FuzzAssignmentRef(f *testing.F) {
 	for _, text := range []string{"", "abc", "abc+5", "abc+ffffffffffffffff+", "abc+0+", "abc+x"} {
 		f.Add(text)
 	}
 	f.Fuzz(func(t *testing.T, text string) {
-		s := ParseShare(text)
-		if again := ParseShare(s.String()); s.Services != 0 && again != s {
+		s := ParseAssignmentRef(text)
+		if again := ParseAssignmentRef(s.String()); s.Services != 0 && again != s {
 			t.Errorf("%q is %+v, and then %+v", text, s, again)
 		}
 	})
 }
 
 func FuzzRecords(f *testing.F) {
-	f.Add(Manifest{Compose: Format, Services: []Entry{{Part: "a"}}}.Encode())
+	f.Add(Manifest{Compose: Format, Services: []Entry{{DefinitionID: "a"}}}.Encode())
 	f.Add([]byte(`{"name":"web","definition":{"image":"a"}}`))
 	f.Fuzz(func(t *testing.T, text []byte) {
 		_, _ = ParseService(Pack(text))

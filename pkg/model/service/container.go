@@ -115,8 +115,8 @@ func (c Container) candidates(l labels) ([]Binding, error) {
 // defaultName leaves out what Quadlet and Compose add, so that replicas share a name.
 func (c Container) defaultName() string {
 	name := strings.TrimPrefix(c.Name, "systemd-")
-	if project, part := c.Labels["com.docker.compose.project"], c.Labels["com.docker.compose.service"]; project != "" && part != "" {
-		name = project + "-" + part
+	if project, service := c.Labels["com.docker.compose.project"], c.Labels["com.docker.compose.service"]; project != "" && service != "" {
+		name = project + "-" + service
 	}
 	return strings.Trim(strings.Map(func(r rune) rune {
 		if lowerOrDigit(r) {

@@ -26,8 +26,8 @@ func describe(definitions []Definition, err error) string {
 }
 
 func matches(got, want string) bool {
-	part, failure := strings.CutPrefix(want, "error: ")
-	return got == want || failure && strings.HasPrefix(got, "error: ") && strings.Contains(got, part)
+	fragment, failure := strings.CutPrefix(want, "error: ")
+	return got == want || failure && strings.HasPrefix(got, "error: ") && strings.Contains(got, fragment)
 }
 
 func TestParse(t *testing.T) {

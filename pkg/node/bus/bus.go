@@ -50,9 +50,9 @@ type Bus struct {
 	count   uint64 // of unique names given out
 	serial  uint32
 	users   map[uint32]int
-	peers   map[string]*peer   // by unique name
-	claims  map[string][]claim // by well-known name, the owner first
-	claimed chan struct{}      // closed and replaced when a name gets an owner
+	peers   map[string]*peer         // by unique name
+	claims  map[string][]nameRequest // by well-known name, the owner first
+	claimed chan struct{}            // closed and replaced when a name gets an owner
 }
 
 // New returns a bus. access is asked once for each connection. A call to one of the expected
@@ -62,7 +62,7 @@ func New(access func(uid uint32) Access, expected []string, log *logrus.Logger) 
 	_, _ = rand.Read(id[:]) // never fails
 	return &Bus{
 		access: access, expected: expected, log: log, id: hex.EncodeToString(id[:]),
-		users: map[uint32]int{}, peers: map[string]*peer{}, claims: map[string][]claim{}, claimed: make(chan struct{}),
+		users: map[uint32]int{}, peers: map[string]*peer{}, claims: map[string][]nameRequest{}, claimed: make(chan struct{}),
 	}
 }
 

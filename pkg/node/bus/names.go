@@ -7,8 +7,8 @@ import (
 	"github.com/godbus/dbus/v5"
 )
 
-// A claim is a place in the queue for a well-known name.
-type claim struct {
+// A nameRequest is a place in the queue for a well-known name.
+type nameRequest struct {
 	peer  *peer
 	flags dbus.RequestNameFlags
 }
@@ -59,27 +59,27 @@ func (b *Bus) request(p *peer, name string, flags dbus.RequestNameFlags) (dbus.R
 		return dbus.RequestNameReplyAlreadyOwner, nil
 	}
 	old := b.owner(name)
-	queue = slices.DeleteFunc(queue, func(c claim) bool { return c.peer == p })
+	queue = slices.DeleteFunc(queue, func(c nameRequest) bool { return c.peer == p })
 	replaces := old != nil && flags&dbus.NameFlagReplaceExisting != 0 && queue[0].flags&dbus.NameFlagAllowReplacement != 0
 	if old != nil && !replaces {
 		if flags&dbus.NameFlagDoNotQueue != 0 {
 			b.claims[name] = queue
 			return dbus.RequestNameReplyExists, nil
 		}
-		b.claims[name] = append(queue, claim{p, flags})
+		b.claims[name] = append(queue, nameRequest{p, flags})
 		return dbus.RequestNameReplyInQueue, nil
 	}
 	if old != nil && queue[0].flags&dbus.NameFlagDoNotQueue != 0 {
 		queue = queue[1:]
 	}
-	b.claims[name] = slices.Insert(queue, 0, claim{p, flags})
+	b.claims[name] = slices.Insert(queue, 0, nameRequest{p, flags})
 	b.ownerChanged(name, old, p)
 	return dbus.RequestNameReplyPrimaryOwner, nil
 }
 
 func (b *Bus) release(p *peer, name string) dbus.ReleaseNameReply {
 	queue := b.claims[name]
-	place := slices.IndexFunc(queue, func(c claim) bool { return c.peer == p })
+	place := slices.IndexFunc(queue, func(c nameRequest) bool { return c.peer == p })
 	if len(queue) == 0 {
 		return dbus.ReleaseNameReplyNonExistent
 	} else if place < 0 {

@@ -35,7 +35,7 @@ func (h Host) withGroups(list []rules.Rule) []rules.Rule {
 		// What cannot be read opens nothing, and the group's status reports it.
 		assignment, _ := l.Assignment()
 		for _, assigned := range assignment.Services {
-			service, _ := l.Part(assigned.Part)
+			service, _ := l.Definition(assigned.DefinitionID)
 			all = append(all, serviceRules(list, l.Group, service, service.Ports())...)
 		}
 	}

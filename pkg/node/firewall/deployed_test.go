@@ -23,7 +23,7 @@ func (h host) assign(group, ports string) {
 	h.t.Helper()
 	part, err := json.Marshal(publishing(ports))
 	require.NoError(h.t, err)
-	h.WriteFile(projectdir.Local{Root: "/", Group: group}.PartPath("1"), string(project.Pack(part)))
+	h.WriteFile(projectdir.Local{Root: "/", Group: group}.DefinitionPath("1"), string(project.Pack(part)))
 	h.WriteFile(project.AssignmentPath(group), `{"services": [{"name": "web", "part": "1"}]}`)
 	require.NoError(h.t, h.Do(firewall.Host{Root: string(h.Root)}.FollowGroups))
 }
@@ -43,7 +43,7 @@ func TestDeployedPorts(t *testing.T) {
 	server.says("nodectl firewall", "shop/web allow tcp 80", "allow tcp 82 from nodes containers", "<nil>")
 
 	server.WriteFile(rules.File, "allow all") // an edit that nobody has loaded
-	server.WriteFile(projectdir.Local{Root: "/", Group: "damaged"}.PartPath("1"), "")
+	server.WriteFile(projectdir.Local{Root: "/", Group: "damaged"}.DefinitionPath("1"), "")
 	server.WriteFile(project.AssignmentPath("damaged"), "{")
 	server.assign("blog", `{"published": "84", "protocol": "udp"}`)
 	server.assign("shop", `{"published": "81"}`)

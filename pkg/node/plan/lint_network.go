@@ -86,7 +86,7 @@ func (f networkFile) takesFirstCard() bool {
 
 // networkFiles returns the config's files by their suffix. ok is false if it cannot read them all.
 func (p *planner) networkFiles() (files map[string][]networkFile, ok bool) {
-	parts := map[string][]string{}
+	phrases := map[string][]string{}
 	for _, name := range slices.Sorted(maps.Keys(p.origin)) {
 		if !within(name, networkDir) || readerOf(name) == "" {
 			continue
@@ -97,27 +97,27 @@ func (p *planner) networkFiles() (files map[string][]networkFile, ok bool) {
 			return nil, false
 		}
 		if e.Kind == change.File || isMask(e) {
-			parts[configuredBy(name)] = append(parts[configuredBy(name)], name)
+			phrases[configuredBy(name)] = append(phrases[configuredBy(name)], name)
 		}
 	}
 	files = map[string][]networkFile{}
-	for _, main := range slices.Sorted(maps.Keys(parts)) {
-		f := networkFile{name: path.Base(main), at: p.origin[parts[main][0]]}
-		isDropIn := parts[main][0] != main
+	for _, main := range slices.Sorted(maps.Keys(phrases)) {
+		f := networkFile{name: path.Base(main), at: p.origin[phrases[main][0]]}
+		isDropIn := phrases[main][0] != main
 		masked := !isDropIn && len(p.wanted[main].Data) == 0
 		masked = masked || isMask(p.wanted[main])
 		switch {
 		case f.name == defaultNetwork && masked:
 			f.Settings = systemdconf.Parse([]byte("[Match]\nType=ether\n[Link]\nUnmanaged=yes"))
 		case f.name == defaultNetwork && isDropIn:
-			f.Settings = append(systemdconf.Parse([]byte("[Match]\nType=ether\n[Network]\nDHCP=yes")), p.settingsOf(f.at, parts[main]...)...)
+			f.Settings = append(systemdconf.Parse([]byte("[Match]\nType=ether\n[Network]\nDHCP=yes")), p.settingsOf(f.at, phrases[main]...)...)
 		case isDropIn && p.seesAll() && p.lookup(f.at, "/usr/lib/systemd/network/"+f.name).Kind == change.Absent:
 			p.Warnf(f.at, "this drop-in has no effect, because there is no %s; the default for cards is %s", f.name, defaultNetwork)
 			continue
 		case masked, isDropIn:
 			continue
 		default:
-			f.Settings = p.settingsOf(f.at, parts[main]...)
+			f.Settings = p.settingsOf(f.at, phrases[main]...)
 		}
 		files[path.Ext(main)] = append(files[path.Ext(main)], f)
 	}

@@ -33,16 +33,16 @@ func (p *planner) resolve(at position, name string, follow bool) (string, bool) 
 	if p.FailedAt(at) {
 		return "", false
 	}
-	parts := strings.Split(path.Clean(name), "/")
+	phrases := strings.Split(path.Clean(name), "/")
 	if !path.IsAbs(name) || len(name) > maxPath || strings.ContainsFunc(name, unicode.IsControl) ||
-		slices.ContainsFunc(parts, func(part string) bool { return len(part) > maxName }) {
+		slices.ContainsFunc(phrases, func(part string) bool { return len(part) > maxName }) {
 		p.Errorf(at, "expected an absolute path of at most %d bytes, %d a name, without control characters", maxPath, maxName)
 		return "", false
 	}
 	resolved := "/"
-	for links := 0; len(parts) > 0; {
-		resolved, parts = path.Join(resolved, parts[0]), parts[1:]
-		if len(parts) == 0 && !follow {
+	for links := 0; len(phrases) > 0; {
+		resolved, phrases = path.Join(resolved, phrases[0]), phrases[1:]
+		if len(phrases) == 0 && !follow {
 			break
 		}
 		e := p.lookup(at, resolved)
@@ -52,12 +52,12 @@ func (p *planner) resolve(at position, name string, follow bool) (string, bool) 
 			p.Errorf(at, "cannot follow %s: the link loops or does not belong to root", resolved)
 			return "", false
 		case e.Kind == change.Symlink:
-			links, parts = links+1, append(strings.Split(string(e.Data), "/"), parts...)
+			links, phrases = links+1, append(strings.Split(string(e.Data), "/"), phrases...)
 			resolved = path.Dir(resolved)
 			if path.IsAbs(string(e.Data)) {
 				resolved = "/"
 			}
-		case len(parts) > 0 && e.Kind != change.Directory && e.Kind != change.Absent:
+		case len(phrases) > 0 && e.Kind != change.Directory && e.Kind != change.Absent:
 			p.Errorf(at, "%s is not a directory", resolved)
 			return "", false
 		}

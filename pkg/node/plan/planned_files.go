@@ -25,10 +25,10 @@ func (p *planner) plannedFiles() *plannedFiles { return &plannedFiles{p: p} }
 // find follows the links in a name.
 func (f *plannedFiles) find(name string) (string, change.Entry, error) {
 	const maxLinks = 40
-	resolved, parts := "/", strings.Split(name, "/")
+	resolved, phrases := "/", strings.Split(name, "/")
 	var e change.Entry
-	for links := 0; len(parts) > 0; {
-		resolved, parts = path.Join(resolved, parts[0]), parts[1:]
+	for links := 0; len(phrases) > 0; {
+		resolved, phrases = path.Join(resolved, phrases[0]), phrases[1:]
 		var isPlanned bool
 		var err error
 		e, isPlanned = f.p.wanted[resolved]
@@ -45,7 +45,7 @@ func (f *plannedFiles) find(name string) (string, change.Entry, error) {
 		case e.Kind == change.Absent || links == maxLinks:
 			return "", e, &fs.PathError{Op: "open", Path: "/" + name, Err: fs.ErrNotExist}
 		case e.Kind == change.Symlink || e.Kind == change.HardLink:
-			links, parts = links+1, append(strings.Split(string(e.Data), "/"), parts...)
+			links, phrases = links+1, append(strings.Split(string(e.Data), "/"), phrases...)
 			resolved = path.Dir(resolved)
 			if path.IsAbs(string(e.Data)) {
 				resolved = "/"

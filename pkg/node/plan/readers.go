@@ -230,13 +230,13 @@ func (f readerFinder) withIndirect(patterns []string) []string {
 func (f readerFinder) pathsIn(text string) (patterns []string) {
 	isSeparator := func(r rune) bool { return r <= ' ' || strings.ContainsRune("\"'`=,;()<>|&", r) }
 	for word := range strings.FieldsFuncSeq(text, isSeparator) {
-		parts := strings.Split(strings.TrimLeft(word, "-@+!"), ":")
-		first := slices.IndexFunc(parts, path.IsAbs)
+		phrases := strings.Split(strings.TrimLeft(word, "-@+!"), ":")
+		first := slices.IndexFunc(phrases, path.IsAbs)
 		if first < 0 {
 			continue
 		}
 		// A link at the end is followed only if it is the image's, because a lookup would read a large file whole.
-		name, isValid := Resolve(f.system, parts[first])
+		name, isValid := Resolve(f.system, phrases[first])
 		if target, isLink := links()[name]; isLink && !within(name, "/etc") {
 			name = linkTarget(name, change.NewSymlink(target))
 		}

@@ -112,7 +112,7 @@ func (r savedRecords) backTo(before savedRecords) (changes []change.Change) {
 // incomplete returns a digest that is the goal of no rollout, so that the node gets a turn. That of a Compose project
 // still says which services run.
 func incomplete(digest string) string {
-	share := project.ParseShare(digest)
+	share := project.ParseAssignmentRef(digest)
 	if share.Services == 0 && !share.Partial {
 		return "undone-by-a-fallback"
 	}

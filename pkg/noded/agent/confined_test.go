@@ -63,7 +63,7 @@ func TestThePortsOfAnApplicationAreFollowedWhileItIsConfined(t *testing.T) {
 		get(c.around(func(context.Context, follower.Request) (follower.Reply, error) {
 			awaitPort(port) // BEFORE the node has the service
 			part := `{"name":"worker","definition":{"labels":{"` + egress.Label + `":"` + limit + `"}}}`
-			f.must(projectdir.Local{Root: root, Group: "copy"}.StorePart("part", project.Pack([]byte(part)), nil))
+			f.must(projectdir.Local{Root: root, Group: "copy"}.StoreDefinition("part", project.Pack([]byte(part)), nil))
 			f.write(project.AssignmentPath("copy"), `{"services":[{"name":"worker","part":"part"}]}`)
 			return follower.Reply{}, nil
 		})(t.Context(), request))

@@ -40,7 +40,7 @@ func joinServer(env *Env, store *clientv3.Client) enroll.Server {
 	decider := authority.New(store)
 	decider.Own = join.Host{Root: env.Root, Log: env.Log}.Testimony
 	keys := escrow.Server{Store: store, Log: env.Log, Trust: env.trust}
-	groups := newDepot(env, store)
+	groups := newBlobServer(env, store)
 	groups.Call = helperOf(env, store)
 	return enroll.Server{Authority: decider, Log: env.Log, Escrow: keys, Groups: groups, Secrets: secretServer(env, store), Reach: reach.Server{Trust: env.trust}, Certificate: func() (*tls.Certificate, error) {
 		pair, err := env.Root.Access(local.ReplicaFile).Certificate()

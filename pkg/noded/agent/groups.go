@@ -11,8 +11,8 @@ import (
 	"github.com/corebox-os/corebox/pkg/app/client/nodeapi"
 	"github.com/corebox-os/corebox/pkg/app/node/follower"
 	"github.com/corebox-os/corebox/pkg/app/replica/autoupdate"
+	"github.com/corebox-os/corebox/pkg/app/replica/blobserver"
 	"github.com/corebox-os/corebox/pkg/app/replica/coordinator"
-	"github.com/corebox-os/corebox/pkg/app/replica/depot"
 	"github.com/corebox-os/corebox/pkg/cluster/local"
 )
 
@@ -54,7 +54,7 @@ func runRollouts(ctx context.Context, env *Env) error {
 	defer func() { _ = store.Close() }() // nothing uses it any more
 	var images sync.WaitGroup
 	defer images.Wait()
-	images.Go(func() { newDepot(env, store).KeepImages(ctx) })
+	images.Go(func() { newBlobServer(env, store).KeepImages(ctx) })
 	status := &appstatus.Reader{Store: store, Access: access, Nodes: nodeapi.DirectAs(access)}
 	replica := autoupdate.Replica{Name: env.Name, Status: status, Cache: env.Root.Path("/var/cache/corebox"), Log: env.Log}
 	images.Go(func() { autoupdate.Run(ctx, replica) })
@@ -63,7 +63,7 @@ func runRollouts(ctx context.Context, env *Env) error {
 	return nil
 }
 
-// newDepot returns what gives nodes the services and images of Compose groups. The store has the role operator.
-func newDepot(env *Env, store *clientv3.Client) *depot.Depot {
-	return &depot.Depot{Root: env.Root, Store: store, Trust: env.trust, Log: env.Log}
+// newBlobServer returns what gives nodes the services and images of Compose groups. The store has the role operator.
+func newBlobServer(env *Env, store *clientv3.Client) *blobserver.Server {
+	return &blobserver.Server{Root: env.Root, Store: store, Trust: env.trust, Log: env.Log}
 }

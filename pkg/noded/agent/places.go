@@ -16,8 +16,8 @@ const placesInterval = 30 * time.Second
 
 var placesLock sync.Mutex
 
-func placesOf(env *Env) follower.Places {
-	return follower.Places{Root: string(env.Root), Node: env.Name, Store: env.Store, Log: env.Log, Lock: &placesLock}
+func placesOf(env *Env) follower.RecordSync {
+	return follower.RecordSync{Root: string(env.Root), Node: env.Name, Store: env.Store, Log: env.Log, Lock: &placesLock}
 }
 
 // runPlaces keeps the records of data on the node and in the store the same.

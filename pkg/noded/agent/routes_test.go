@@ -95,23 +95,23 @@ var admitted = map[string]string{
 	"escrow /v1/escrow/volume":  members + " former-node",
 	"escrow /v1/escrow/appeal":  anyCertificate,
 
-	"depot /v1/groups/txn":                      deployers + " other-deployer", // the tests of gateway try the keys
-	"depot GET /v1/groups/{name}/backups":       "node-of-shop",
-	"depot HEAD /v1/groups/{name}/backups":      "node-of-shop",
-	"depot GET /v1/groups/{name}/parts/{part}":  writers + " node-of-shop",
-	"depot HEAD /v1/groups/{name}/parts/{part}": writers + " node-of-shop",
-	"depot GET /v1/groups/{name}/blobs/{blob}":  writers + " node-of-shop",
-	"depot HEAD /v1/groups/{name}/blobs/{blob}": writers + " node-of-shop",
-	"depot PUT /v1/groups/{name}/blobs/{blob}":  writers,
-	"depot POST /v1/groups/{name}/blobs":        writers,
+	"blobserver /v1/groups/txn":                      deployers + " other-deployer", // the tests of gateway try the keys
+	"blobserver GET /v1/groups/{name}/backups":       "node-of-shop",
+	"blobserver HEAD /v1/groups/{name}/backups":      "node-of-shop",
+	"blobserver GET /v1/groups/{name}/parts/{part}":  writers + " node-of-shop",
+	"blobserver HEAD /v1/groups/{name}/parts/{part}": writers + " node-of-shop",
+	"blobserver GET /v1/groups/{name}/blobs/{blob}":  writers + " node-of-shop",
+	"blobserver HEAD /v1/groups/{name}/blobs/{blob}": writers + " node-of-shop",
+	"blobserver PUT /v1/groups/{name}/blobs/{blob}":  writers,
+	"blobserver POST /v1/groups/{name}/blobs":        writers,
 
-	"depot GET /v1/groups/{name}/images/{blob}":  "node-of-shop",
-	"depot POST /v1/groups/{name}/images/{blob}": "node-of-shop",
+	"blobserver GET /v1/groups/{name}/images/{blob}":  "node-of-shop",
+	"blobserver POST /v1/groups/{name}/images/{blob}": "node-of-shop",
 }
 
 // withoutRoles are the patterns that look at no certificate.
 var withoutRoles = []string{
-	"enroll POST /v1/escrow/", "enroll /v1/groups/", // they only lead to the routes of escrow and depot
+	"enroll POST /v1/escrow/", "enroll /v1/groups/", // they only lead to the routes of escrow and blobserver
 	"agent GET /metrics", // for everybody, if the owner has set an address
 	// For root alone. See TestOnlyRootMayUseTheLocalSocket in discovery.
 	"discovery POST /check", "discovery POST /data", "discovery POST /belongs",
@@ -119,9 +119,9 @@ var withoutRoles = []string{
 }
 
 var (
-	shopsImage           = project.Image{Pinned: "db"}
-	shopsPart, shopsBlob = strings.Repeat("a", 32), savedcluster.ImageKey("shop", shopsImage) // which has the form of a digest
-	wildcards            = strings.NewReplacer("{name}", "shop", "{group}", "shop", "{service}", "db", "{part}", shopsPart, "{blob}", shopsBlob)
+	shopsImage                 = project.Image{Pinned: "db"}
+	shopsDefinition, shopsBlob = strings.Repeat("a", 32), savedcluster.ImageKey("shop", shopsImage) // which has the form of a digest
+	wildcards                  = strings.NewReplacer("{name}", "shop", "{group}", "shop", "{service}", "db", "{part}", shopsDefinition, "{blob}", shopsBlob)
 )
 
 // TestMain stands in for the helper process, which would otherwise run the tests again.
@@ -139,7 +139,7 @@ type ports struct {
 	cluster       *callertest.Cluster
 	callers       map[string]*tls.Certificate
 	inspect, join string // addresses on loopback
-	depot         http.Handler
+	blobServer    http.Handler
 }
 
 func newPorts(t *testing.T) ports {
@@ -154,16 +154,16 @@ func newPorts(t *testing.T) ports {
 	f.write("/var/lib/corebox/config/groups.json", `{"shop": {"digest": "a"}, "blog": {"digest": "b"}}`)
 
 	store := storetest.Start(t).Client()
-	db := project.Placement{Name: "db", Home: project.Home{Node: callertest.Name, Machine: "m1"}}
-	manifest := project.Manifest{Compose: project.Format, Services: []project.Entry{{Placement: db, Part: shopsPart, Blobs: []string{shopsBlob}}}}.Encode()
+	db := project.Placement{Name: "db", DataNode: project.DataNode{Node: callertest.Name, Machine: "m1"}}
+	manifest := project.Manifest{Compose: project.Format, Services: []project.Entry{{Placement: db, DefinitionID: shopsDefinition, Blobs: []string{shopsBlob}}}}.Encode()
 	revision := rollout.Revision{Number: 1, Digest: records.Digest(manifest), Services: []project.Placement{db}}
 	for key, value := range map[string]string{
-		layout.Trust:                           string(get(json.Marshal(c.Trust))),
-		layout.Nodes + callertest.Name:         `{"name":"n1","id":"` + callertest.ID + `","machineID":"m1"}`,
-		layout.Nodes + "n2":                    `{"name":"n2","id":"id-of-n2","machineID":"m2"}`,
-		keys.Document("shop", revision.Digest): string(manifest),
-		keys.Part("shop", shopsPart):           string(project.Pack(get(json.Marshal(project.Service{Images: []project.Image{shopsImage}})))),
-		keys.Rollouts + "shop":                 records.Encode(rollout.Rollout{Target: revision}),
+		layout.Trust:                             string(get(json.Marshal(c.Trust))),
+		layout.Nodes + callertest.Name:           `{"name":"n1","id":"` + callertest.ID + `","machineID":"m1"}`,
+		layout.Nodes + "n2":                      `{"name":"n2","id":"id-of-n2","machineID":"m2"}`,
+		keys.Document("shop", revision.Digest):   string(manifest),
+		keys.Definition("shop", shopsDefinition): string(project.Pack(get(json.Marshal(project.Service{Images: []project.Image{shopsImage}})))),
+		keys.Rollouts + "shop":                   records.Encode(rollout.Rollout{Target: revision}),
 	} {
 		get(store.Put(t.Context(), key, value))
 	}
@@ -174,7 +174,7 @@ func newPorts(t *testing.T) ports {
 		return listener.Addr().String()
 	}
 	join := joinServer(f.Env, store)
-	return ports{t: t, cluster: c, callers: allCallers(c), inspect: serve(inspectServer(f.Env).Serve), join: serve(join.Serve), depot: join.Groups}
+	return ports{t: t, cluster: c, callers: allCallers(c), inspect: serve(inspectServer(f.Env).Serve), join: serve(join.Serve), blobServer: join.Groups}
 }
 
 func allCallers(c *callertest.Cluster) map[string]*tls.Certificate {
@@ -267,7 +267,7 @@ func TestTheHelperLearnsWhichRouteATransferHasTaken(t *testing.T) {
 
 func TestEveryRouteIsListed(t *testing.T) {
 	p, served := newPorts(t), readSource(t, "../../noded", "../../app", "../../cluster", "../../model")
-	found := p.routesOfDepot(served.words("depot", "blobstore", "gateway"))
+	found := p.routesOfBlobServer(served.words("blobserver", "blobstore", "gateway"))
 	for _, route := range served.routes() {
 		if !strings.Contains(route, "/"+unknown) {
 			found = append(found, route)
@@ -287,16 +287,16 @@ func TestEveryRouteIsListed(t *testing.T) {
 	require.ElementsMatch(t, []string{"runInspect", "runEnroll", "runDocker", "serveMetrics", "runForward", "listenForCalls"}, served.listeners("agent"))
 }
 
-// routesOfDepot tries some words, because the depot takes its paths apart itself.
-func (p ports) routesOfDepot(words []string) (routes []string) {
+// routesOfBlobServer tries some words, because the blob server takes its paths apart itself.
+func (p ports) routesOfBlobServer(words []string) (routes []string) {
 	state := &tls.ConnectionState{PeerCertificates: p.cluster.Chain(p.callers["operator"])}
 	for _, word := range words {
 		for _, method := range []string{http.MethodGet, http.MethodHead, http.MethodPost, http.MethodPut, http.MethodPatch, http.MethodDelete} {
 			for _, id := range []string{"", "/{part}", "/{blob}"} {
-				route := "depot " + method + " /v1/groups/{name}/" + word + id
+				route := "blobserver " + method + " /v1/groups/{name}/" + word + id
 				request, response := p.request(route), httptest.NewRecorder()
 				request.TLS = state
-				p.depot.ServeHTTP(response, request)
+				p.blobServer.ServeHTTP(response, request)
 				if response.Body.String() != "no such request\n" {
 					routes = append(routes, route)
 				}

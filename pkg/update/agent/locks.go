@@ -14,9 +14,9 @@ import (
 	"github.com/corebox-os/corebox/pkg/update/internal/lock"
 )
 
-// A claim is a reboot lock that this node may hold. It names its server, so that it is
+// A rebootLock is a lock that this node may hold. It names its server, so that it is
 // released whatever the strategy has become since.
-type claim struct {
+type rebootLock struct {
 	FleetLock string     `json:"fleetLock,omitempty"` // URL; "" for the semaphore in kvd
 	ID        string     `json:"id,omitempty"`        // at that URL; "" for the machine ID, as in 0.2.0
 	Group     string     `json:"group"`
@@ -37,7 +37,7 @@ func (r *record) owe(halt *lock.Halt) {
 // as after a proxy's timeout. Releasing the lock before the retry would undo that.
 type unansweredError struct{ error }
 
-func (a *agent) fleetLock(c claim) lock.FleetLock {
+func (a *agent) fleetLock(c rebootLock) lock.FleetLock {
 	return lock.FleetLock{URL: c.FleetLock, ID: cmp.Or(c.ID, a.Host.MachineID), Group: c.Group, HTTP: a.client()}
 }
 
@@ -56,7 +56,7 @@ func holder(h Host, c config.Config) lock.Holder {
 }
 
 func (a *agent) acquire(ctx context.Context) (err error) {
-	c := claim{FleetLock: a.config.FleetLockURL, Group: a.config.LockGroup, KV: a.config.KV}
+	c := rebootLock{FleetLock: a.config.FleetLockURL, Group: a.config.LockGroup, KV: a.config.KV}
 	a.blocker = lock.Holder{}
 	if a.config.Strategy == config.FleetLock {
 		err = a.acquireFleetLock(ctx, c)
@@ -76,7 +76,7 @@ func (a *agent) acquire(ctx context.Context) (err error) {
 	return err
 }
 
-func (a *agent) acquireFleetLock(ctx context.Context, c claim) error {
+func (a *agent) acquireFleetLock(ctx context.Context, c rebootLock) error {
 	c.ID = a.fleetLockID()
 	if err := a.stake(c); err != nil {
 		return err
@@ -88,7 +88,7 @@ func (a *agent) acquireFleetLock(ctx context.Context, c claim) error {
 	return err
 }
 
-func (a *agent) acquireSemaphore(ctx context.Context, c claim) error {
+func (a *agent) acquireSemaphore(ctx context.Context, c rebootLock) error {
 	optional := a.config.Strategy == config.Auto
 	ownStore := slices.Equal(a.config.KV.Endpoints, config.Default().KV.Endpoints)
 	if optional && ownStore && a.Host.StoreOff(ctx) {
@@ -145,17 +145,17 @@ func (a *agent) oldestLock() lock.Holder {
 }
 
 // stake records a claim. A late release of the same lock would free it during the reboot.
-func (a *agent) stake(c claim) error {
+func (a *agent) stake(c rebootLock) error {
 	if a.record.Claim != nil {
 		return nil
 	}
 	// A new claim on the same server replaces the old one, unless a halt has yet to reach it.
-	same := func(o claim) bool {
+	same := func(o rebootLock) bool {
 		sameHolder := o.Group == c.Group && o.ID == c.ID
 		sameEntry := c.FleetLock == "" || sameHolder
 		return o.FleetLock == c.FleetLock && sameEntry
 	}
-	if c.FleetLock == "" && slices.ContainsFunc(a.record.Owed, func(o claim) bool { return same(o) && o.Halt != nil }) {
+	if c.FleetLock == "" && slices.ContainsFunc(a.record.Owed, func(o rebootLock) bool { return same(o) && o.Halt != nil }) {
 		return lock.Refusal("the previous reboot lock has not been released yet")
 	}
 	a.record.Owed = slices.DeleteFunc(a.record.Owed, same)
@@ -165,7 +165,7 @@ func (a *agent) stake(c claim) error {
 
 func (a *agent) release(ctx context.Context) error {
 	var errs []error
-	var remaining []claim
+	var remaining []rebootLock
 	for _, c := range a.record.Owed {
 		if err := a.releaseClaim(ctx, c); err != nil {
 			errs = append(errs, fmt.Errorf("cannot release the reboot lock: %v", err))
@@ -177,7 +177,7 @@ func (a *agent) release(ctx context.Context) error {
 	return errors.Join(errs...)
 }
 
-func (a *agent) releaseClaim(ctx context.Context, c claim) error {
+func (a *agent) releaseClaim(ctx context.Context, c rebootLock) error {
 	if c.FleetLock != "" {
 		return a.fleetLock(c).Release(ctx)
 	}

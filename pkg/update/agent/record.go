@@ -44,8 +44,8 @@ type record struct {
 	Pin      string            `json:"pin,omitempty"`
 	Update   *update           `json:"update,omitempty"`
 	Rejected map[string]string `json:"rejected,omitempty"`
-	Claim    *claim            `json:"claim,omitempty"` // saved BEFORE the lock is asked for
-	Owed     []claim           `json:"owed,omitempty"`  // to be released
+	Claim    *rebootLock       `json:"claim,omitempty"` // saved BEFORE the lock is asked for
+	Owed     []rebootLock      `json:"owed,omitempty"`  // to be released
 	Outbox   []omaha.Event     `json:"outbox,omitempty"`
 	History  []control.Event   `json:"history,omitempty"`
 

@@ -77,7 +77,7 @@ func (n Node) bootUnits(ctx context.Context) (map[string]unit, error) {
 }
 
 // surveyUnits judges the units that have a prefix in the baseline, and some others.
-func (n Node) surveyUnits(ctx context.Context, s survey, t trial, prefix string, others ...string) error {
+func (n Node) surveyUnits(ctx context.Context, s survey, t expectation, prefix string, others ...string) error {
 	names := append(t.worked(prefix), others...)
 	if len(names) == 0 {
 		return nil

@@ -55,18 +55,18 @@ func (n Node) Pass(ctx context.Context, timeout time.Duration) error {
 	}
 }
 
-// A trial is what one boot is measured against. An ordinary boot has an empty Baseline.
-type trial struct {
+// An expectation is what one boot is measured against. An ordinary boot has an empty Baseline.
+type expectation struct {
 	Baseline
 	newVersion bool
 	afterGate  map[string]unit // units that cannot start until the gate has passed
 	reached    map[string]unit // from the default target; only for a baseline of 0.2.0
 }
 
-func (n Node) beginTrial(ctx context.Context) (trial, error) {
+func (n Node) beginTrial(ctx context.Context) (expectation, error) {
 	// If systemd does not respond, the comparison reports it.
 	afterGate, _ := n.unitsAfterGate(ctx)
-	t := trial{afterGate: afterGate}
+	t := expectation{afterGate: afterGate}
 	version, err := os.ReadFile(n.path(trialFile))
 	if err != nil {
 		return t, nil
@@ -86,7 +86,7 @@ func (n Node) beginTrial(ctx context.Context) (trial, error) {
 }
 
 // awaitsBoot says whether multi-user.target can be expected before the gate passes.
-func (t trial) awaitsBoot() bool {
+func (t expectation) awaitsBoot() bool {
 	worked, known := t.Works[unitPrefix+multiUser]
 	hungBefore := known && !worked
 	return !hungBefore && t.afterGate[multiUser] == nil

@@ -27,7 +27,7 @@ func ReadProgress(root string) (p Progress, found bool) {
 }
 
 // reportProgress ignores failures, which must not decide a trial.
-func (n Node) reportProgress(t trial, v verdict, wait patience) {
+func (n Node) reportProgress(t expectation, v verdict, wait patience) {
 	if !t.newVersion {
 		return
 	}

@@ -36,7 +36,7 @@ func TestSettlingReadsAsWaiting(t *testing.T) {
 	h.reboot(h.capture())
 	b := Baseline{Works: map[string]bool{"a": true, "b": true}}
 	for want, other := range map[string]result{"waiting for its services to run for 10s": {young: true}, "b: failed": {problem: "failed"}} {
-		h.node().reportProgress(trial{newVersion: true}, b.judge(survey{"a": {young: true}, "b": other}), patience{})
+		h.node().reportProgress(expectation{newVersion: true}, b.judge(survey{"a": {young: true}, "b": other}), patience{})
 		p, _ := ReadProgress(h.root)
 		require.Contains(t, p.Reason, want)
 	}

@@ -9,7 +9,7 @@ import (
 // It looks once, and fails while the gate of an update would wait. Units that start after that gate count too.
 func (n Node) Compare(ctx context.Context, b Baseline) error {
 	b.revealScripts()
-	if v := n.compare(ctx, trial{Baseline: b}, true); !v.passed() {
+	if v := n.compare(ctx, expectation{Baseline: b}, true); !v.passed() {
 		return errors.New(v.Reason)
 	}
 	return nil

@@ -32,7 +32,7 @@ func (n Node) sites(containers []containerState) (all []site) {
 	for _, l := range projectdir.Locals(n.root) {
 		a, _ := l.Assignment()
 		for _, assigned := range a.Services {
-			s, _ := l.Part(assigned.Part)
+			s, _ := l.Definition(assigned.DefinitionID)
 			own := slices.DeleteFunc(slices.Clone(containers), func(c containerState) bool {
 				return !c.startsWithGroup() || c.labels[project.GroupLabel] != l.Group || c.labels[condition.ServiceLabel] != assigned.Name
 			})

@@ -44,7 +44,7 @@ func (n Node) Capture(ctx context.Context) (Baseline, error) {
 // compare surveys the node and judges it. The costly probes wait until systemd has started
 // what they call; but once the gate is overdue, it has to know of all units, and whether there
 // is a quorum.
-func (n Node) compare(ctx context.Context, t trial, overdue bool) verdict {
+func (n Node) compare(ctx context.Context, t expectation, overdue bool) verdict {
 	s := survey{}
 	if err := n.surveyUnits(ctx, s, t, unitPrefix, multiUser, "updated.service"); err != nil {
 		return verdict{Reason: err.Error()}

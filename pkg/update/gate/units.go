@@ -151,7 +151,7 @@ func (u unit) before(now time.Duration) survey {
 
 // after judges a unit under the new version, by the rule of the baseline's prefix. lacksFile
 // says that one of its conditions needs a file of the image or the kernel that is not there.
-func (t trial) after(prefix string, u unit, now time.Duration, lacksFile bool) result {
+func (t expectation) after(prefix string, u unit, now time.Duration, lacksFile bool) result {
 	name := u["Id"]
 	var r result
 	switch prefix {

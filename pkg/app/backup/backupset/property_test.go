@@ -144,11 +144,11 @@ func TestNamingABackupTakesNothingUnfinishedAndRetentionKeepsTheLatest(t *testin
 			where := fmt.Sprintf("seed %d, step %d", seed, step)
 			for _, at := range random.Perm(2) {
 				service := []string{"db", "web"}[at]
-				part := run{id: fmt.Sprint("both", step), node: service, services: []string{service}, diesAfter: random.IntN(4) / 3}
+				attempt := run{id: fmt.Sprint("both", step), node: service, services: []string{service}, diesAfter: random.IntN(4) / 3}
 				if step == 0 {
-					part.diesAfter = 0
+					attempt.diesAfter = 0
 				}
-				if made := w.backUp(part); part.diesAfter == 0 {
+				if made := w.backUp(attempt); attempt.diesAfter == 0 {
 					isFinished[made[0].ID], latest[service] = true, made[0].ID
 				}
 				if step > 0 && random.IntN(3) == 0 { // also between the two parts

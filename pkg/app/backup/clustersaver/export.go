@@ -40,7 +40,7 @@ const (
 	kubernetesJoin  = "kubernetes-join"
 )
 
-// configuration has the keys whose change may change what is saved. The documents and parts change with keys.Rollouts.
+// configuration has the keys whose change may change what is saved. The documents and definitions change with keys.Rollouts.
 func configuration() []mirror.Range {
 	return []mirror.Range{
 		{Key: layout.Backups}, {Key: layout.Recovery}, {Key: layout.Settings}, {Key: layout.Trust}, {Key: notificationsKey}, {Key: kubernetesKey},
@@ -228,17 +228,17 @@ func (e *export) readGroup(ctx context.Context, name string, r rollout.Revision)
 	if err != nil || registry.CheckName(name) != nil {
 		return g, errDamaged
 	}
-	parts := []string{savedcluster.Salt, m.Source}
+	ids := []string{savedcluster.Salt, m.Source}
 	for _, entry := range m.Services {
-		parts, g.Blobs = append(parts, entry.Part), append(g.Blobs, entry.Blobs...)
+		ids, g.Blobs = append(ids, entry.DefinitionID), append(g.Blobs, entry.Blobs...)
 	}
 	g.Blobs = slices.Compact(slices.Sorted(slices.Values(g.Blobs)))
 	if savedcluster.CheckBlobs(map[string][]string{name: g.Blobs}) != nil { // a deployer has written them
 		return g, errDamaged
 	}
-	g.Parts, g.Passwords = map[string][]byte{}, map[string][]byte{}
-	for _, id := range parts {
-		g.Parts[id], err = e.require(ctx, keys.Part(name, id))
+	g.Definitions, g.Passwords = map[string][]byte{}, map[string][]byte{}
+	for _, id := range ids {
+		g.Definitions[id], err = e.require(ctx, keys.Definition(name, id))
 		if err != nil {
 			return g, err
 		}

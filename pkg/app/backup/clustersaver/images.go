@@ -44,7 +44,7 @@ func (v view) wantedImages(groups map[string]savedcluster.Group) (all []wantedIm
 	for _, name := range slices.Sorted(maps.Keys(groups)) {
 		var r rollout.Revision
 		_ = json.Unmarshal(groups[name].Revision, &r) // the export has encoded it
-		services, _ := groups[name].Services()        // a recovery reports a part that it cannot read
+		services, _ := groups[name].Services()        // a recovery reports a definition that it cannot read
 		for _, image := range savedcluster.PulledImages(services...) {
 			if !v.setting.ExcludesImage(image) {
 				all = append(all, wantedImage{Image: image, group: name, nodes: v.NodesWithImage(r, services, image)})

@@ -90,14 +90,14 @@ func (f *fixture) set(destination string, savesCluster bool) {
 func (f *fixture) deploy(name string) string {
 	digest := fmt.Sprintf("%x", sha256.Sum256([]byte(name)))
 	require.NoError(f.t, blobstore.Write(blobstore.Store{Root: f.Root}.File(name, digest), digest, strings.NewReader(name)))
-	m := project.Manifest{Compose: project.Format, Source: "source", Services: []project.Entry{{Part: "web", Blobs: []string{digest}}}}
+	m := project.Manifest{Compose: project.Format, Source: "source", Services: []project.Entry{{DefinitionID: "web", Blobs: []string{digest}}}}
 	route := project.Route{Host: "shop.test"}.With(project.SiteSettings{Login: project.SiteLogin{User: "me", ID: "id"}})
 	stable, failed := rollout.Revision{Number: 1, Digest: "good", Routes: []project.Route{route}}, rollout.Revision{Number: 2, Digest: "bad"}
 	f.put(keys.Document(name, "good"), string(m.Encode()))
 	f.put(keys.Document(name, "bad"), forbidden)
 	f.put(keys.Password(name, "id"), "hash")
-	for id, part := range map[string]string{savedcluster.Salt: "s", "source": "c", "web": "w", "unused": forbidden} {
-		f.put(keys.Part(name, id), part)
+	for id, definition := range map[string]string{savedcluster.Salt: "s", "source": "c", "web": "w", "unused": forbidden} {
+		f.put(keys.Definition(name, id), definition)
 	}
 	f.put(keys.Specs+name, records.Encode(rollout.Group{Revisions: []rollout.Revision{stable, failed}}))
 	f.put(keys.Rollouts+name, records.Encode(rollout.Rollout{Stable: stable, Target: failed, Phase: rollout.Reverted}))
@@ -168,7 +168,7 @@ func TestNothingThatAdmitsAnybodyIsSaved(t *testing.T) {
 	require.Equal(t, map[string]json.RawMessage{"key": json.RawMessage(`{"name":"key"}`)}, c.Secrets)
 	require.Equal(t, map[string]json.RawMessage{"ab": json.RawMessage(`{"revoked":true}`)}, c.RevokedKeys)
 	require.Equal(t, map[string][]string{"shop": {digest}}, c.Blobs())
-	require.Equal(t, map[string][]byte{savedcluster.Salt: []byte("s"), "source": []byte("c"), "web": []byte("w")}, c.Groups["shop"].Parts)
+	require.Equal(t, map[string][]byte{savedcluster.Salt: []byte("s"), "source": []byte("c"), "web": []byte("w")}, c.Groups["shop"].Definitions)
 	require.Equal(t, map[string][]byte{"id": []byte("hash")}, c.Groups["shop"].Passwords)
 	require.Contains(t, string(c.Notifications), "example.com")
 	require.Len(t, pki.Certificates(c.CAs), 1)
@@ -269,7 +269,7 @@ func TestOneDamagedItemLeavesTheRestSaved(t *testing.T) {
 	f := newFixture(t)
 	f.deploy("blog")
 	f.deploy("shop")
-	_, err := f.Store.Delete(t.Context(), keys.Part("blog", "web"))
+	_, err := f.Store.Delete(t.Context(), keys.Definition("blog", "web"))
 	require.NoError(t, err)
 	for i := range savedcluster.MaxEntryBytes >> 20 {
 		f.put(fmt.Sprint("/large/", i), strings.Repeat("x", 1<<20))

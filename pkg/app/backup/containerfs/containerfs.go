@@ -40,7 +40,7 @@ type subtree struct {
 }
 
 // Of takes a container, and where the node has its volumes and bind mounts.
-func Of(c container.InspectResponse, places []spec.Place) FS {
+func Of(c container.InspectResponse, places []spec.MountedPlace) FS {
 	f := FS{mounts: map[string]subtree{}}
 	if c.GraphDriver == nil {
 		return f

@@ -27,7 +27,7 @@ func newContainer(t *testing.T) (_ FS, dir string) {
 		HostConfig:  &container.HostConfig{Tmpfs: map[string]string{dir + "/memory": ""}},
 		State:       &container.State{Pid: os.Getpid()},
 	}
-	return Of(c, []spec.Place{{Target: "/app/data", Path: dir + "/volume"}}), dir
+	return Of(c, []spec.MountedPlace{{Target: "/app/data", Path: dir + "/volume"}}), dir
 }
 
 func TestAFileIsFoundWhereTheContainerHasWrittenIt(t *testing.T) {

@@ -1,6 +1,6 @@
 // Package database has all that we know of database servers: how to recognise a server in a container, log in, make its
-// files fit for a copy, dump it, and start a new server on the copy or the dump. Package data calls it in the helper
-// process, as root on the container's node, and does the rest of a backup.
+// files fit for a copy, dump it, and start a new server on the copy or the dump. Packages save and restore call it in the helper
+// process, as root on the container's node, and do the rest of a backup or a restore.
 //
 // Errors and Server.Why may be read by everybody. They hold no passwords, and no messages of the clients.
 package database

@@ -2,12 +2,12 @@
 // the file's path in the container, so they are not in the mount: NAME-wal has the latest commits, and NAME-journal
 // has what takes an unfinished transaction back. To fold a journal is to apply it as SQLite would after a crash.
 //
-// Package data folds the journals into the copy of a backup. Package engine folds them into the file itself whenever it
+// Package save has the journals folded into the copy of a backup. Package engine folds them into the file itself whenever it
 // has stopped a container. So a snapshot, a move and displaced data each have one complete file, and no journal is left
 // to meet other data. The package reads no table, and so also serves an encrypted database.
 // See docs/adr/0176-journals-of-mounted-files.md.
 //
-// It runs on a node, in the helper process. Packages data, inventory and observe call it.
+// It runs on a node, in the helper process. Packages session, inventory and observe call it.
 package dbfile
 
 import (
@@ -92,13 +92,13 @@ func (v View) each(use func(suffix string, journal *os.File, info fs.FileInfo) e
 	return nil
 }
 
-// journals describes the journals of one container.
-type journals struct {
+// journalState describes the journals of one container.
+type journalState struct {
 	exist   bool
 	written time.Time // zero unless a journal has content
 }
 
-func (v View) journals() (found journals, err error) {
+func (v View) journals() (found journalState, err error) {
 	err = v.each(func(_ string, journal *os.File, info fs.FileInfo) error {
 		found.exist = true
 		var first [1]byte // SQLite clears the header of a rollback journal that it keeps for the next transaction
@@ -190,7 +190,7 @@ func (v View) fold(ctx context.Context, db database) error {
 }
 
 // FoldReceived completes and syncs a copy from another host. A transaction over several databases counts as unfinished.
-func FoldReceived(ctx context.Context, copyPath string, j transfer.Journal) error {
+func FoldReceived(ctx context.Context, copyPath string, j transfer.SQLiteJournal) error {
 	db, err := containerfs.OpenOnNode(copyPath, os.O_RDWR)
 	if err != nil {
 		return err

@@ -34,9 +34,9 @@ func mounted(t testing.TB) File {
 	return File{Path: dir + target, Views: []View{viewIn(dir, dir+target)}}
 }
 
-func viewIn(layer, file string, others ...spec.Place) View {
+func viewIn(layer, file string, others ...spec.MountedPlace) View {
 	c := container.InspectResponse{GraphDriver: &storage.DriverData{Data: map[string]string{"UpperDir": layer}}}
-	return View{ID: layer, Target: target, FS: containerfs.Of(c, append(others, spec.Place{Target: target, Path: file}))}
+	return View{ID: layer, Target: target, FS: containerfs.Of(c, append(others, spec.MountedPlace{Target: target, Path: file}))}
 }
 
 // A session is the real sqlite3 with an open connection.
@@ -222,7 +222,7 @@ func TestAJournalFromAnotherHostCompletesItsCopy(t *testing.T) {
 	for statements, suffix := range map[string]string{inLog: walSuffix, unfinished: rollbackSuffix} {
 		f, received := killed(t, statements), mounted(t).Path
 		require.NoError(t, os.WriteFile(received, read(t, f.Path), 0o600))
-		require.NoError(t, FoldReceived(t.Context(), received, transfer.Journal{Suffix: suffix, Content: read(t, f.Path+suffix)}))
+		require.NoError(t, FoldReceived(t.Context(), received, transfer.SQLiteJournal{Suffix: suffix, Content: read(t, f.Path+suffix)}))
 		require.Equal(t, "3", query(t, received, count))
 	}
 }
@@ -280,7 +280,7 @@ func TestAJournalInAVolumeStaysWhileItIsInUse(t *testing.T) {
 	s := connect(t, f.Path)
 	s.do(inLog)
 	c := container.InspectResponse{GraphDriver: &storage.DriverData{Data: map[string]string{"UpperDir": t.TempDir()}}}
-	places := []spec.Place{{Target: "/data", Path: filepath.Dir(f.Path)}, {Target: "/data" + target, Path: f.Path}}
+	places := []spec.MountedPlace{{Target: "/data", Path: filepath.Dir(f.Path)}, {Target: "/data" + target, Path: f.Path}}
 	f.Views = []View{{FS: containerfs.Of(c, places), Target: "/data" + target, Exited: time.Now()}}
 	_, err := f.Settle(t.Context(), f.Views[0])
 	require.NoError(t, err)
@@ -297,7 +297,7 @@ func TestAJournalInAVolumeStaysWhileItIsInUse(t *testing.T) {
 
 func TestAJournalThatIsMountedItselfIsLeftAlone(t *testing.T) {
 	f := killed(t, inLog)
-	require.False(t, viewIn(t.TempDir(), f.Path, spec.Place{Target: target + walSuffix, Path: f.Path + walSuffix}).HasJournal())
+	require.False(t, viewIn(t.TempDir(), f.Path, spec.MountedPlace{Target: target + walSuffix, Path: f.Path + walSuffix}).HasJournal())
 }
 
 func TestASuperJournalDecidesWhetherATransactionHasCommitted(t *testing.T) {

@@ -11,7 +11,7 @@ import (
 )
 
 func TestNoBackupWhileAnUpgradeHasClosedTheGroup(t *testing.T) {
-	o := backuptest.NewRecorder(t).Operation(state.Journal{})
+	o := backuptest.NewRecorder(t).Operation(state.OperationJournal{})
 	require.NoError(t, o.CheckCalm())
 	require.Empty(t, o.Waiter(t.Context(), true))
 

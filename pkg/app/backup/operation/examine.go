@@ -30,7 +30,7 @@ func (o *Operation) Examine(ctx context.Context, names []string, mustAnswer bool
 	}
 	problems := map[string]string{}
 	for _, name := range names {
-		if f := health.Healthy(status, state.Trial{}, name); f.Problem != "" {
+		if f := health.Healthy(status, state.TrialRecord{}, name); f.Problem != "" {
 			problems[name] = observe.Redact(o.Local, f.Problem)
 		}
 	}

@@ -18,7 +18,7 @@ func TestCleanUpCancelsOnlyAStagedRestore(t *testing.T) {
 		require.NoError(t, err)
 		record.Restores = map[string]state.Restore{"db": {Phase: before}}
 		require.NoError(t, record.Save(r.Local))
-		require.NoError(t, r.Operation(state.Journal{}).CleanUp(t.Context()))
+		require.NoError(t, r.Operation(state.OperationJournal{}).CleanUp(t.Context()))
 		record, err = state.Load(r.Local)
 		require.NoError(t, err)
 		require.Equal(t, after, record.Restores["db"].Phase)
@@ -29,6 +29,6 @@ func TestCleanUpCancelsOnlyAStagedRestore(t *testing.T) {
 func TestCleanUpEndsTheHoldOfARestore(t *testing.T) {
 	r := backuptest.NewRecorder(t)
 	require.NoError(t, r.Local.SetHold(project.Hold{Services: []string{"db"}}))
-	require.NoError(t, r.Operation(state.Journal{}).CleanUp(t.Context()))
+	require.NoError(t, r.Operation(state.OperationJournal{}).CleanUp(t.Context()))
 	require.False(t, r.Local.Hold().Has("db"))
 }

@@ -31,7 +31,7 @@ type vacancy struct {
 }
 
 // Vacate holds the services that can write to some places, until reopen, an installation or the end of the operation.
-func (o *Operation) Vacate(ctx context.Context, places []spec.Place) error {
+func (o *Operation) Vacate(ctx context.Context, places []spec.MountedPlace) error {
 	if len(places) == 0 {
 		return nil
 	}
@@ -59,7 +59,7 @@ func (o *Operation) Vacate(ctx context.Context, places []spec.Place) error {
 func (o *Operation) Assigned() (a project.Assignment, services []project.Service, err error) {
 	a, err = o.Local.Assignment()
 	for _, assigned := range a.Services {
-		s, err := o.Local.Service(assigned.Part)
+		s, err := o.Local.Service(assigned.DefinitionID)
 		if err != nil {
 			return a, nil, err
 		}

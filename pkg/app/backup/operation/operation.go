@@ -162,7 +162,7 @@ func (o *Operation) IsExclusive() bool { return o.unlock != nil }
 
 // OpenJournal must come BEFORE anything that CleanUp has to remove. It adds some directories to that.
 func (o *Operation) OpenJournal(staging ...string) error {
-	var journal state.Journal
+	var journal state.OperationJournal
 	if err := state.Read(o.Local, project.JournalFile, &journal); err != nil {
 		return err
 	}
@@ -190,7 +190,7 @@ func (o *Operation) CleanUp(ctx context.Context) error {
 	if !observe.Exists(o.Local.Path(project.JournalFile)) {
 		return nil
 	}
-	var journal state.Journal
+	var journal state.OperationJournal
 	if err := state.Read(o.Local, project.JournalFile, &journal); err != nil {
 		return err
 	}
@@ -213,18 +213,18 @@ func (o *Operation) CleanUp(ctx context.Context) error {
 }
 
 // Look returns the facts about some services, whether the node runs them or not.
-func (o *Operation) Look(ctx context.Context, parts ...project.Service) (*state.Facts, error) {
-	facts, err := o.Observe(ctx, parts...)
+func (o *Operation) Look(ctx context.Context, definitions ...project.Service) (*state.Facts, error) {
+	facts, err := o.Observe(ctx, definitions...)
 	if err != nil {
 		return nil, err
 	}
 	return facts, facts.Record.SaveData(o.Local) // BEFORE a deleted volume is created again, or a container is removed
 }
 
-func (o *Operation) Observe(ctx context.Context, parts ...project.Service) (*state.Facts, error) {
+func (o *Operation) Observe(ctx context.Context, definitions ...project.Service) (*state.Facts, error) {
 	r := spec.Request{Purpose: spec.Repair}
-	for _, part := range parts {
-		r.Services = append(r.Services, spec.Decode(part))
+	for _, definition := range definitions {
+		r.Services = append(r.Services, spec.Decode(definition))
 	}
 	facts, err := o.Host().Observe(ctx, r)
 	if err != nil {
@@ -241,14 +241,14 @@ func (o *Operation) Observe(ctx context.Context, parts ...project.Service) (*sta
 }
 
 // CarryOut observes, plans and executes. The caller has project.TurnLock.
-func (o *Operation) CarryOut(ctx context.Context, parts []project.Service, makePlan func(*state.Facts) (decide.Plan, error)) error {
+func (o *Operation) CarryOut(ctx context.Context, definitions []project.Service, makePlan func(*state.Facts) (decide.Plan, error)) error {
 	host := o.Host()
 	unlock, err := host.LockSteps(ctx)
 	if err != nil {
 		return err
 	}
 	defer unlock()
-	facts, err := o.Look(ctx, parts...)
+	facts, err := o.Look(ctx, definitions...)
 	if err != nil {
 		return err
 	}

@@ -22,7 +22,7 @@ func TestCleanUpMakesTheDataWholeBeforeAnythingStarts(t *testing.T) {
 	r.Runs("web-1", "web", t.TempDir())
 	r.Containers = append(r.Containers, container.Summary{ID: "restic", State: container.StateExited, Labels: map[string]string{operation.Label: r.Local.Group}})
 	require.NoError(t, r.Local.SetHold(project.Hold{Services: []string{"db"}}))
-	n := r.Operation(state.Journal{Staging: []string{r.Dir + "/staging"}, Swaps: []state.Swap{r.Swap()}}).Node
+	n := r.Operation(state.OperationJournal{Staging: []string{r.Dir + "/staging"}, Swaps: []state.Swap{r.Swap()}}).Node
 
 	r.Failing = "remove"
 	require.ErrorContains(t, n.CleanUp(t.Context(), r.Local.Group), "cannot remove service db")
@@ -43,7 +43,7 @@ func TestCleanUpErasesNothingThatIsStillNeeded(t *testing.T) {
 	r := backuptest.NewRecorder(t)
 	blocked := r.Swap()
 	blocked.Aside = r.Dir + "/staging/unused"
-	o := r.Operation(state.Journal{Staging: []string{r.Dir + "/staging"}, Swaps: []state.Swap{blocked}})
+	o := r.Operation(state.OperationJournal{Staging: []string{r.Dir + "/staging"}, Swaps: []state.Swap{blocked}})
 	require.ErrorContains(t, o.CleanUp(t.Context()), "cannot replace")
 	r.HasOldData()
 
@@ -55,14 +55,14 @@ func TestCleanUpErasesNothingThatIsStillNeeded(t *testing.T) {
 func TestAMoveKeepsItsHold(t *testing.T) {
 	r := backuptest.NewRecorder(t)
 	require.NoError(t, r.Local.SetHold(project.Hold{Services: []string{"db"}, Move: "1"}))
-	require.NoError(t, r.Operation(state.Journal{}).CleanUp(t.Context()))
+	require.NoError(t, r.Operation(state.OperationJournal{}).CleanUp(t.Context()))
 	require.True(t, r.Local.Hold().Has("db"))
 }
 
 func TestCleanUpFollowsNoLinkOutOfAMountPoint(t *testing.T) {
 	r, disk := backuptest.NewRecorder(t), t.TempDir()
 	require.NoError(t, os.Symlink(r.Dir, disk+"/lost+found"))
-	require.NoError(t, r.Operation(state.Journal{Staging: []string{disk + "/lost+found/staging"}}).CleanUp(t.Context()))
+	require.NoError(t, r.Operation(state.OperationJournal{Staging: []string{disk + "/lost+found/staging"}}).CleanUp(t.Context()))
 	r.HasOldData()
 }
 

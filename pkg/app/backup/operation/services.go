@@ -70,8 +70,8 @@ func (o *Operation) CheckStops(ctx context.Context, stopped state.Containers) er
 // and starts a service that has exited for want of another.
 func (o *Operation) BringBack(ctx context.Context, healthy state.Containers, before project.Assignment) error {
 	for _, assigned := range before.Services {
-		s, err := o.Local.Part(assigned.Part)
-		if err != nil || s.Completes || s.Lock != nil || len(healthy.Of(s.Name)) == 0 { // a turn prunes parts
+		s, err := o.Local.Definition(assigned.DefinitionID)
+		if err != nil || s.Completes || s.Lock != nil || len(healthy.Of(s.Name)) == 0 { // a turn prunes definitions
 			continue
 		}
 		err = o.InTurn(ctx, func() error {
@@ -98,7 +98,7 @@ func AwaitHealth(ctx context.Context, host *engine.Engine, s spec.Service) (*sta
 	var running state.Containers
 	err := host.Executor(ctx).Await(ctx, spec.Request{Purpose: spec.Repair, Services: []spec.Service{s}}, func(status state.Status) condition.Finding {
 		running = status.Containers.Of(s.Name).Active()
-		f := health.Healthy(status, state.Trial{}, s.Name)
+		f := health.Healthy(status, state.TrialRecord{}, s.Name)
 		if len(running) > 0 && status.Now.Sub(running[0].StartedAt) < SlowStart {
 			f.Final = false
 		}

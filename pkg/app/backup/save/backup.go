@@ -185,7 +185,7 @@ func (b *backup) prepare(ctx context.Context, o *operation.Operation, run *backu
 	b.isSuspect = strings.Contains(b.last.Failure, restic.ErrDamaged.Error())
 	_, isNew := request.Settings[b.repo.Service.Name]
 	b.mayCreate = isNew || request.By == transfer.ByOperator || !b.repo.WasUsed(b.last) && !b.wasUsedByOthers(ctx)
-	return run.share(ctx, b)
+	return run.attach(ctx, b)
 }
 
 // wasUsedByOthers keeps a new service from creating anew the repository that it shares, which would hide its loss. In doubt it was.

@@ -58,7 +58,7 @@ func TestOnlyAWholeDumpIsSaved(t *testing.T) {
 	} {
 		d.Recorder = backuptest.NewRecorder(t)
 		d.Runs("db-1", "db", t.TempDir())
-		o := d.Operation(state.Journal{})
+		o := d.Operation(state.OperationJournal{})
 		o.Node.Docker = backuptest.SilentCli{Boxd: d}
 		b := backup{op: o, repo: &repository.Repository{Op: o, Settings: &project.Backup{Dump: []string{"dump"}}, Service: project.Service{Name: "db"}}}
 		b.shared = &sharedRepository{isOpen: true}

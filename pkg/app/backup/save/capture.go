@@ -311,7 +311,7 @@ func lastPass(ctx context.Context, o *operation.Operation, all []*backup) (healt
 	if err := o.CheckCalm(); err != nil { // a trial would take the stop for a failure
 		return nil, err
 	}
-	var places []spec.Place
+	var places []spec.MountedPlace
 	for _, b := range all {
 		if err := b.checkAssignment(); err != nil {
 			return nil, err

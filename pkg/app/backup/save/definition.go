@@ -25,7 +25,7 @@ func (b *backup) recordDefinition(ctx context.Context, facts *state.Facts) error
 	}
 	recorder := transfer.Recorder{Owner: b.repo.Service.Name}
 	for _, assigned := range b.capture.assignment.Services {
-		s, err := b.op.Local.Service(cmp.Or(facts.Record.KeptParts[assigned.Name], assigned.Part))
+		s, err := b.op.Local.Service(cmp.Or(facts.Record.KeptDefinitions[assigned.Name], assigned.DefinitionID))
 		if err != nil {
 			return cmp.Or(b.checkAssignment(), err)
 		}

@@ -56,7 +56,7 @@ func TestACopyThatThePauseIsTooShortForIsLeftOut(t *testing.T) {
 	dir := t.TempDir()
 	fsynctest.Write(t, dir, "config/file=own")
 	at := func(target string) locate.Location {
-		return locate.Location{Mount: transfer.Mount{Target: target, Name: target}, Place: spec.Place{Path: target}}
+		return locate.Location{Mount: transfer.Mount{Target: target, Name: target}, Place: spec.MountedPlace{Path: target}}
 	}
 	o := &operation.Operation{Local: projectdir.Local{Root: dir}}
 	b := &backup{op: o, repo: &repository.Repository{Op: o, Settings: &project.Backup{IsInherited: true}}}

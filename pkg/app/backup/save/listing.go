@@ -63,8 +63,8 @@ type listing struct {
 	err  error
 }
 
-// share gives a backup what the run knows of its repository. The first backup begins the listing.
-func (r *backupRun) share(ctx context.Context, b *backup) error {
+// attach gives a backup what the run knows of its repository. The first backup begins the listing.
+func (r *backupRun) attach(ctx context.Context, b *backup) error {
 	b.shared = r.repositories[b.repo.Settings.Repository]
 	if b.shared != nil {
 		return nil

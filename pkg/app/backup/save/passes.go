@@ -215,7 +215,7 @@ func pauseFor(ctx context.Context, o *operation.Operation, all []*backup, copies
 	if err != nil {
 		return err
 	}
-	var places []spec.Place
+	var places []spec.MountedPlace
 	for _, c := range copies {
 		places = append(places, c.Place)
 	}

@@ -17,8 +17,8 @@ import (
 func TestAVolumeThatIsOnlyReadIsSavedBesideADump(t *testing.T) {
 	b := &backup{repo: &repository.Repository{Settings: &project.Backup{IsInherited: true, Dump: []string{"dump"}}}}
 	b.capture.bytes, b.capture.data = 4, []locate.Location{
-		{Mount: transfer.Mount{Target: "/data"}, Place: spec.Place{Path: "/volumes/data"}},
-		{Mount: transfer.Mount{Target: "/photos"}, Place: spec.Place{Path: "/volumes/photos", ReadOnly: true}},
+		{Mount: transfer.Mount{Target: "/data"}, Place: spec.MountedPlace{Path: "/volumes/data"}},
+		{Mount: transfer.Mount{Target: "/photos"}, Place: spec.MountedPlace{Path: "/volumes/photos", ReadOnly: true}},
 	}
 	require.NoError(t, b.gatherFiles(t.Context(), &copySet{}))
 	require.Equal(t, []mount.Mount{operation.Bind("/volumes/photos", transfer.FilesPath+"photos", true)}, b.capture.mounts)

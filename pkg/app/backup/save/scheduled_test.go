@@ -65,7 +65,7 @@ func (e stuckEngine) ContainerList(context.Context, client.ContainerListOptions)
 }
 
 func TestABackupThatCannotBeStoppedIsGivenUp(t *testing.T) {
-	local := backuptest.NewRecorder(t).Operation(state.Journal{}).Local
+	local := backuptest.NewRecorder(t).Operation(state.OperationJournal{}).Local
 	synctest.Test(t, func(t *testing.T) {
 		boxd := stuckEngine{result: make(chan error)}
 		stuck := &schedule.Task{Node: operation.Node{Docker: backuptest.SilentCli{Boxd: boxd}}, Local: local}

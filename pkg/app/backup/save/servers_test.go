@@ -33,7 +33,7 @@ func backupOfPostgres(t *testing.T, tables int) *backup {
 	b.repo.Owner = transfer.Owner{Group: "shop", Service: "db"}
 	b.db.described = &database.Server{Method: database.Dump, Description: database.Description{Engine: "Postgres", Dir: "/data", Tables: tables}}
 	b.db.servers, b.db.description = []*database.Server{b.db.described}, restore.SavedServer{Description: b.db.described.Description, Target: "/data"}
-	b.capture.data = []locate.Location{{Mount: transfer.Mount{Target: "/data", Name: "the volume"}, Place: spec.Place{Path: "/volume"}}}
+	b.capture.data = []locate.Location{{Mount: transfer.Mount{Target: "/data", Name: "the volume"}, Place: spec.MountedPlace{Path: "/volume"}}}
 	return b
 }
 

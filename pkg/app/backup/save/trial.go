@@ -147,7 +147,7 @@ func (b *backup) restoreOnTrial(ctx context.Context) error {
 	if err := diskspace.Require(map[string]int64{dir: needed}); err != nil {
 		return err
 	}
-	t := restore.NewTrial(b.repo, b.snapshot, b.capture.data, b.capture.remote)
+	t := restore.NewVerification(b.repo, b.snapshot, b.capture.data, b.capture.remote)
 	try := t.TryFiles
 	if len(b.repo.Settings.Dump) > 0 {
 		try = t.TryDump

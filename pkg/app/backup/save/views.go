@@ -24,8 +24,8 @@ const (
 	// maxAttempts copy more and more: see choiceFor.
 	maxAttempts = 4
 	// leastBudget is what a first attempt may copy of any data, and budgetShare is the part of larger data.
-	leastBudget = 32 << 20
-	budgetShare = 20
+	leastBudget   = 32 << 20
+	budgetDivisor = 20
 	// pauseBudget is how much a pause copies from scratch, as long as another attempt can copy it beforehand.
 	pauseBudget = 256 << 20
 )
@@ -55,7 +55,7 @@ func (b *backup) since() time.Time {
 
 // choiceFor takes the size of some data, and the space that the disk of its copies can spare.
 func (b *backup) choiceFor(c *stagedCopy, bytes, spare int64) frozen.Choice {
-	choice := frozen.Choice{Since: b.since(), Budget: max(bytes/budgetShare, leastBudget), Limit: b.shareOf(spare), Lost: b.attempts.lost}
+	choice := frozen.Choice{Since: b.since(), Budget: max(bytes/budgetDivisor, leastBudget), Limit: b.allowanceOf(spare), Lost: b.attempts.lost}
 	isDearToRepeat := c.stops || len(c.servers) > 0
 	if b.attempts.failed > 0 || isDearToRepeat {
 		choice.Budget = bytes
@@ -69,8 +69,8 @@ func (b *backup) choiceFor(c *stagedCopy, bytes, spare int64) frozen.Choice {
 	return choice
 }
 
-// shareOf returns how much of the spare bytes or inodes of a disk the copies of this attempt may take.
-func (b *backup) shareOf(spare int64) int64 {
+// allowanceOf returns how much of the spare bytes or inodes of a disk the copies of this attempt may take.
+func (b *backup) allowanceOf(spare int64) int64 {
 	if b.attempts.failed == maxAttempts-1 {
 		return spare - spare/10
 	}
@@ -108,7 +108,7 @@ func (c *stagedCopy) beginView(ctx context.Context, b *backup) error {
 		return nil
 	}
 	c.choice = b.choiceFor(c, bytes, spare)
-	c.choice.Files = max(1, b.shareOf(diskspace.SpareInodes(dir)))
+	c.choice.Files = max(1, b.allowanceOf(diskspace.SpareInodes(dir)))
 	return c.view.Settle(ctx, min(budget, c.choice.Limit))
 }
 

@@ -99,14 +99,14 @@ type SSHServer struct {
 
 // A Group is an application, or a group that has a config, at its last revision that was done.
 type Group struct {
-	// Revision is a rollout.Revision, with its selector, options, routes and stopped services, and the homes of its data.
+	// Revision is a rollout.Revision, with its selector, options, routes and stopped services, and the nodes that have its data.
 	Revision json.RawMessage `json:"revision"`
 	Document []byte          `json:"document"`
 	Cause    project.Cause   `json:"cause,omitzero"` // of the revision
 	// Former has the names that it was renamed from, as far as its history goes, with the latest first.
 	Former []string `json:"former,omitempty"`
-	// Parts has the packed parts that the document names, and the part Salt, by their IDs.
-	Parts map[string][]byte `json:"parts,omitempty"`
+	// Definitions has the packed definitions that the document names, and the Salt, by their IDs.
+	Definitions map[string][]byte `json:"parts,omitempty"`
 	// Passwords has the hash for each project.SiteLogin of the routes, by its ID.
 	Passwords map[string][]byte `json:"passwords,omitempty"`
 	// Blobs has the digests of the built images and of the archives of files, sorted.
@@ -120,7 +120,7 @@ type Group struct {
 	Snapshot string `json:"-"`
 }
 
-// Salt is the part with the key that the IDs of a group's other parts were made with.
+// Salt is the ID of the key that the IDs of a group's definitions were made with.
 const Salt = "salt"
 
 // An Entry is one of the owner's own keys in the store.
@@ -142,7 +142,7 @@ func (g Group) Services() (all []project.Service, err error) {
 		return nil, err
 	}
 	for _, e := range m.Services {
-		s, err := project.ParseService(g.Parts[e.Part])
+		s, err := project.ParseService(g.Definitions[e.DefinitionID])
 		if err != nil {
 			return nil, fmt.Errorf("service %s: %w", e.Name, err)
 		}

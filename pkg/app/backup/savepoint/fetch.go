@@ -141,9 +141,9 @@ func cover(files []file) []string {
 		found := map[string]bool{}
 		isCut = false
 		for _, f := range files {
-			parts := strings.SplitN(f.Name, "/", depth+1)
-			isCut = isCut || len(parts) > depth
-			found[strings.Join(parts[:min(depth, len(parts))], "/")] = true
+			elements := strings.SplitN(f.Name, "/", depth+1)
+			isCut = isCut || len(elements) > depth
+			found[strings.Join(elements[:min(depth, len(elements))], "/")] = true
 			if len(found) > maxNames {
 				return names
 			}

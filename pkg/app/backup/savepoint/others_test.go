@@ -118,13 +118,13 @@ func TestWhatOthersWriteDuringTheDownloadStays(t *testing.T) {
 func TestWhichPlacesOthersMayWriteTo(t *testing.T) {
 	dir := newWorld(t).dir
 	for name, c := range map[string]struct {
-		place    spec.Place
+		place    spec.MountedPlace
 		isOfNode bool
 	}{
-		"a bind mount":           {spec.Place{Source: dir, Path: dir}, true},
-		"a volume with a device": {spec.Place{Volume: "v", Source: "/var/lib/docker/volumes/v/_data", Path: dir}, true},
-		"a volume":               {spec.Place{Volume: "v", Source: dir, Path: dir}, false},
-		"the project's files":    {spec.Place{Source: dir, Path: dir, Shipped: "project/conf"}, false},
+		"a bind mount":           {spec.MountedPlace{Source: dir, Path: dir}, true},
+		"a volume with a device": {spec.MountedPlace{Volume: "v", Source: "/var/lib/docker/volumes/v/_data", Path: dir}, true},
+		"a volume":               {spec.MountedPlace{Volume: "v", Source: dir, Path: dir}, false},
+		"the project's files":    {spec.MountedPlace{Source: dir, Path: dir, Shipped: "project/conf"}, false},
 	} {
 		require.Equal(t, c.isOfNode, isOfNode(c.place), name)
 	}

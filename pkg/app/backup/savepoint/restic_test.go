@@ -119,7 +119,7 @@ func TestMigrationThatFillsTheDisk(t *testing.T) {
 	w := newWorld(t)
 	w.mountDisk(w.local.Path(), 300<<20, "mkfs.ext4", "-q")
 	data := w.local.Path("data")
-	w.places = []spec.Place{{Path: data}}
+	w.places = []spec.MountedPlace{{Path: data}}
 	w.write(data+"/db", 0, noise(1, 80<<20))
 	w.write(data+"/db", 0, []byte("SQLite format 3\x00"))
 	settle()

@@ -175,7 +175,7 @@ func TestNewAndNestedPlaces(t *testing.T) {
 	w := newWorld(t)
 	data, fresh, unused := w.place(), w.place(), w.place()
 	w.write(data+"/inner/run", 0, []byte("old"))
-	w.places = append(w.places, spec.Place{Path: data + "/inner"}, spec.Place{Path: data}, spec.Place{Path: "volume:shop_new"})
+	w.places = append(w.places, spec.MountedPlace{Path: data + "/inner"}, spec.MountedPlace{Path: data}, spec.MountedPlace{Path: "volume:shop_new"})
 	w.seal()
 	earlier := stateOf(t, data)
 	w.write(fresh+"/half", 0, []byte("initialised"))

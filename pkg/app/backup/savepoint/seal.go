@@ -25,7 +25,7 @@ const largeFile = 32 << 20
 
 // Prepare begins a new savepoint while the services run. The places may overlap, and need not exist. It changes no data.
 // Its error is diskspace.ErrNoSpace if the savepoint does not fit.
-func (s *Savepoint) Prepare(ctx context.Context, places []spec.Place) error {
+func (s *Savepoint) Prepare(ctx context.Context, places []spec.MountedPlace) error {
 	if err := s.clear(); err != nil {
 		return err
 	}
@@ -35,7 +35,7 @@ func (s *Savepoint) Prepare(ctx context.Context, places []spec.Place) error {
 	m := manifest{Boot: s.boot}
 	var shared []string
 	for _, path := range outermost(places) {
-		isShared := slices.ContainsFunc(places, func(p spec.Place) bool { return p.Path == path && isOfNode(p) })
+		isShared := slices.ContainsFunc(places, func(p spec.MountedPlace) bool { return p.Path == path && isOfNode(p) })
 		m.Places = append(m.Places, place{Path: path, Source: loadSource(s.local, path), IsShared: isShared})
 		if isShared {
 			shared = append(shared, path)
@@ -51,7 +51,7 @@ func (s *Savepoint) Prepare(ctx context.Context, places []spec.Place) error {
 }
 
 // isOfNode reports whether a place is a path that its owner has chosen on the node, directly or as the device of a volume.
-func isOfNode(p spec.Place) bool {
+func isOfNode(p spec.MountedPlace) bool {
 	isBound := p.Volume == "" || observe.RealPath(filepath.Join(p.Source, p.Subpath)) != p.Path
 	return p.Source != "" && p.Shipped == "" && isBound && observe.Exists(p.Path)
 }
@@ -81,7 +81,7 @@ func (s *Savepoint) Seal(ctx context.Context) error {
 }
 
 // outermost leaves out a volume that does not exist yet, which has no path.
-func outermost(places []spec.Place) (paths []string) {
+func outermost(places []spec.MountedPlace) (paths []string) {
 	var all []string
 	for _, p := range places {
 		all = append(all, p.Path)

@@ -171,7 +171,7 @@ func TestRandomUpgradesOnFullDisks(t *testing.T) {
 			w, random := newWorld(t), rand.New(rand.NewPCG(3, 0))
 			w.mountDisk(w.dir+"/disk", 300<<20, mkfs, "-q")
 			for _, name := range []string{"/disk/a", "/disk/b"} {
-				w.places = append(w.places, spec.Place{Path: w.dir + name})
+				w.places = append(w.places, spec.MountedPlace{Path: w.dir + name})
 				w.write(w.dir+name+"/small", 0, nil)
 				churn(random, w.dir+name, 60)
 				w.write(w.dir+name+"/large", 0, noise(random.Uint64(), 55<<20))

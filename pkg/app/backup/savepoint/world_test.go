@@ -35,7 +35,7 @@ type world struct {
 	t          testing.TB
 	dir        string
 	local      projectdir.Local
-	places     []spec.Place
+	places     []spec.MountedPlace
 	isDown     bool
 	downloaded []string
 	// save returns the snapshot's path for a place. download and dump are those of snapshots.
@@ -84,7 +84,7 @@ func (w *world) run(words ...string) {
 func (w *world) place() string {
 	parent := filepath.Join(w.dir, fmt.Sprint("volume", len(w.places)))
 	require.NoError(w.t, os.Mkdir(parent, 0o755))
-	w.places = append(w.places, spec.Place{Path: filepath.Join(parent, "data")})
+	w.places = append(w.places, spec.MountedPlace{Path: filepath.Join(parent, "data")})
 	return filepath.Join(parent, "data")
 }
 

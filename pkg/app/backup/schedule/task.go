@@ -70,7 +70,7 @@ func (t *Task) Definition(ctx context.Context) (project.Service, error) {
 	if !belongs || at < 0 {
 		return project.Service{}, decide.ErrNotAssigned
 	}
-	return t.Local.Service(a.Services[at].Part)
+	return t.Local.Service(a.Services[at].DefinitionID)
 }
 
 // DefinitionWithBackups is service with the backups that it inherits. Inherited backups lack their credentials.

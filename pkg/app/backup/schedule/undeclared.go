@@ -19,7 +19,7 @@ func (t *Task) isNeeded(ctx context.Context, s project.Service) (bool, error) {
 	if !s.InheritsOnlyUndeclared() {
 		return true, nil
 	}
-	isHere, err := records.IsHomeOrSole(ctx, t.Store, t.Group, s.Name, t.NodeName)
+	isHere, err := records.IsDataNodeOrSole(ctx, t.Store, t.Group, s.Name, t.NodeName)
 	if err != nil || !isHere {
 		return false, err
 	}

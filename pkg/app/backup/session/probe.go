@@ -54,8 +54,8 @@ func (s *session) openRepository(ctx context.Context) error {
 
 // probe returns what stands in the way of backups and restores. It waits for no other operation.
 func (s *session) probe(ctx context.Context, request transfer.Request) ([]string, error) {
-	if len(request.Parts) > 0 {
-		return s.tryRepositories(ctx, request.Parts)
+	if len(request.DefinitionIDs) > 0 {
+		return s.tryRepositories(ctx, request.DefinitionIDs)
 	}
 	var warnings []string
 	_, services, err := s.reading().Assigned()
@@ -74,15 +74,15 @@ func (s *session) warningsOf(service project.Service, obstacle error) []string {
 	return []string{fmt.Sprintf("the backups of service %s: %s", service.Name, operation.RedactOf(s.local, []project.Service{service}, obstacle.Error()))}
 }
 
-func (s *session) tryRepositories(ctx context.Context, parts []string) ([]string, error) {
+func (s *session) tryRepositories(ctx context.Context, ids []string) ([]string, error) {
 	ctx, cancel := context.WithTimeout(ctx, operation.StartPatience) // a registry may hang
 	defer cancel()
-	warnings := make([][]string, len(parts))
+	warnings := make([][]string, len(ids))
 	err := schedule.WithTask(s.node, s.local.Group, "", func(t *schedule.Task) error {
 		var probes sync.WaitGroup
 		defer probes.Wait()
-		for i, part := range parts {
-			service, err := supply.GetRepository(ctx, local.Root(s.node.Root), s.local.Group, part)
+		for i, definitionID := range ids {
+			service, err := supply.GetRepository(ctx, local.Root(s.node.Root), s.local.Group, definitionID)
 			if err != nil {
 				return err
 			}

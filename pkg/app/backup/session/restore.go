@@ -52,7 +52,7 @@ func (s *session) convert(ctx context.Context) error {
 }
 
 // fold completes the files that have arrived from a host that is no node.
-func (s *session) fold(ctx context.Context, journals []transfer.Journal) error {
+func (s *session) fold(ctx context.Context, journals []transfer.SQLiteJournal) error {
 	for _, j := range journals {
 		at := slices.IndexFunc(s.arrivals, func(a staging.Arrival) bool { return a.Service == j.Service && a.Target == j.Target })
 		if at < 0 {

@@ -1,7 +1,7 @@
 package transfer
 
-// A Journal is a file that SQLite has left beside a mounted file, in a container of a host that is no node.
-type Journal struct {
+// An SQLiteJournal is a file that SQLite has left beside a mounted file, in a container of a host that is no node.
+type SQLiteJournal struct {
 	Service, Target string // of the Mount
 	Suffix          string
 	Content         []byte

@@ -23,7 +23,7 @@ func (s Snapshot) WithoutTarget(target string) Snapshot {
 	return s
 }
 
-// targetOf returns "" for a path that is of no mount. It is the reverse of stagedName in package data.
+// targetOf returns "" for a path that is of no mount. It is the reverse of locate.StagedName.
 func targetOf(name string) string {
 	name, isMount := strings.CutPrefix(name, FilesPath)
 	target, err := url.PathUnescape(strings.ReplaceAll(name, "-", "/"))

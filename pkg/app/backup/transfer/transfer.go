@@ -42,7 +42,7 @@ const (
 
 	// Release 0.5.0 does not know the rest.
 
-	Probe    Verb = "probe"    // replies with Warnings about the repositories of some Parts, and about restores of some Names that the node runs
+	Probe    Verb = "probe"    // replies with Warnings about the repositories of some DefinitionIDs, and about restores of some Names that the node runs
 	Examine  Verb = "examine"  // replies with the Failures of some Names that the node runs
 	Describe Verb = "describe" // replies with the Definition in a Snapshot
 	Recall   Verb = "recall"   // stages the data of a Service that the restore of a Revision has displaced, if some Names still have theirs
@@ -92,17 +92,17 @@ type Request struct {
 	Service  string            `json:",omitempty"`
 	Snapshot string            `json:",omitempty"`
 
-	Names       []string      `json:",omitempty"`
-	Parts       []string      `json:",omitempty"` // of a revision that is stored
-	LoadTimeout time.Duration `json:",omitempty"` // for a dump; 0 goes by its size
-	Backup      Backup        `json:",omitzero"`
-	IsNamed     bool          `json:",omitempty"` // the operator has chosen the Snapshot
-	AcceptsGaps bool          `json:",omitempty"` // a dump is restored even if it is empty or incomplete
-	MustAnswer  bool          `json:",omitempty"` // Examine also requests the page of each site from its containers
-	From        string        `json:",omitempty"` // the other group whose repository a Fetch reads. Release 0.6.0 ignores it
-	Document    string        `json:",omitempty"`
-	Stable      string        `json:",omitempty"` // the document that a failure of Document is reverted to
-	Journals    []Journal     `json:",omitempty"`
+	Names         []string        `json:",omitempty"`
+	DefinitionIDs []string        `json:"Parts,omitempty"` // of a revision that is stored
+	LoadTimeout   time.Duration   `json:",omitempty"`      // for a dump; 0 goes by its size
+	Backup        Backup          `json:",omitzero"`
+	IsNamed       bool            `json:",omitempty"` // the operator has chosen the Snapshot
+	AcceptsGaps   bool            `json:",omitempty"` // a dump is restored even if it is empty or incomplete
+	MustAnswer    bool            `json:",omitempty"` // Examine also requests the page of each site from its containers
+	From          string          `json:",omitempty"` // the other group whose repository a Fetch reads. Release 0.6.0 ignores it
+	Document      string          `json:",omitempty"`
+	Stable        string          `json:",omitempty"` // the document that a failure of Document is reverted to
+	Journals      []SQLiteJournal `json:",omitempty"`
 	// Listed saves a Fetch from listing the repository again. It has the Snapshot and the snapshots with a dump, as the
 	// same node has replied to List. Release 0.7.0 ignores it.
 	Listed []Snapshot `json:",omitempty"`

@@ -4,8 +4,8 @@
 // owners, modes, extended attributes and modification times. Sockets are left out.
 //
 // The source remembers what it has sent, so the receiver says nothing, and a copy cannot be resumed.
-// Neither side follows a symbolic link. It runs in the helper process. Package data calls it for moves and backups,
-// and packages engine and inventory use it too.
+// Neither side follows a symbolic link. It runs in the helper process. Package session calls it for moves,
+// and backups, restores and savepoints use it too.
 package treecopy
 
 import (

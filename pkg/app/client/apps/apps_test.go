@@ -184,14 +184,14 @@ func TestTheSnapshotOfAnImageThatWasRolledBackIsNotTakenUnasked(t *testing.T) {
 
 func TestARestoreNamesTheDataOfARemovedApplicationOnANodeThatIsDown(t *testing.T) {
 	c, f := newShop(t), firstFile()
-	home := c.view().Owner
+	dataNode := c.view().Owner
 	c.succeed(yes(Intent{Verb: Remove}))
-	c.powerOff(home)
-	restore := yes(Intent{Verb: Restore, Node: nodeNames[(slices.Index(nodeNames, home)+1)%len(nodeNames)]})
+	c.powerOff(dataNode)
+	restore := yes(Intent{Verb: Restore, Node: nodeNames[(slices.Index(nodeNames, dataNode)+1)%len(nodeNames)]})
 	restore.file = &f
 	o := c.do(restore)
 	require.NoError(t, o.err)
-	require.Contains(t, o.risks, plan.Risk{Kind: plan.DataGivenUp, Service: "db", Object: "the volume shop_data", Detail: home})
+	require.Contains(t, o.risks, plan.Risk{Kind: plan.DataGivenUp, Service: "db", Object: "the volume shop_data", Detail: dataNode})
 }
 
 func TestARestoreThatDoesNotWorkLeavesTheEarlierData(t *testing.T) {

@@ -176,7 +176,7 @@ func (c *Client) describeBackups(ctx context.Context, setting *project.ClusterBa
 		}
 		for _, covered := range p.Coverage() {
 			d := SavedData{Application: app.Name, Service: covered.Service, Name: covered.Data, Backup: covered.Backup, IsInherited: covered.IsInherited}
-			d.Node = p.Entry(d.Service).Home.Node
+			d.Node = p.Entry(d.Service).DataNode.Node
 			if why := whyDaily[d.Service]; d.IsInherited && why != "" {
 				d.Backup += "; " + why
 			}

@@ -44,12 +44,12 @@ var (
 
 // A cluster has a real store, coordinator and followers, and models of the nodes. It runs one application.
 type cluster struct {
-	t       *testing.T
-	kvd     *storetest.Store
-	store   *clientv3.Client
-	access  local.Access
-	running sync.WaitGroup
-	home    string // of the next source
+	t        *testing.T
+	kvd      *storetest.Store
+	store    *clientv3.Client
+	access   local.Access
+	running  sync.WaitGroup
+	dataNode string // of the next source
 	// destination is that of the cluster's setting for backups, if it has one.
 	destination string
 	// onRequest is called before a node handles a request of package transfer.
@@ -386,7 +386,7 @@ func (c *cluster) do(cmd command) (o outcome) {
 	}
 	if cmd.file != nil {
 		cmd.Source = Source{Files: []string{filepath.Join(c.t.TempDir(), "compose.yaml")}, Log: io.Discard}
-		require.NoError(c.t, os.WriteFile(cmd.Source.Files[0], encode(source{*cmd.file, c.home}), 0o600))
+		require.NoError(c.t, os.WriteFile(cmd.Source.Files[0], encode(source{*cmd.file, c.dataNode}), 0o600))
 	}
 	if cmd.Verb == Rotate || cmd.Verb == RemoveNode {
 		c.around(ctx, client, cmd, &o)

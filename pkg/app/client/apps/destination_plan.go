@@ -78,7 +78,7 @@ func (r *SavedCluster) plan(to plan.Successor, o RecoveryOptions) (plan.Recovery
 	}
 	for _, name := range slices.Sorted(maps.Keys(c.Groups)) {
 		g := c.Groups[name]
-		group := plan.SavedGroup{Name: name, Document: g.Document, Parts: g.Parts, Former: g.Former, CopyOf: g.Cause.CopyOf, Restored: g.Cause.Sources}
+		group := plan.SavedGroup{Name: name, Document: g.Document, Definitions: g.Definitions, Former: g.Former, CopyOf: g.Cause.CopyOf, Restored: g.Cause.Sources}
 		group.Images = r.imagesOf(name)
 		if err := json.Unmarshal(g.Revision, &group.Revision); err != nil {
 			return plan.Recovery{}, fmt.Errorf("cannot read group %s in the saved cluster: %w", name, err)

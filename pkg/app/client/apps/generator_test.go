@@ -101,7 +101,7 @@ func runHistory(t *testing.T, seed uint64, counts *tally) {
 			t.Log("the steps:\n" + strings.Join(o.log, "\n"))
 		}
 	}()
-	o.home = pick(o.random, "", "n2")
+	o.dataNode = pick(o.random, "", "n2")
 	if seed%2 == 1 {
 		o.setBackups()
 		o.file.Repository = ""
@@ -243,8 +243,8 @@ func (o *operator) take(s step) bool {
 		o.name, o.file, o.kept = r.after.Name, r.after.file, r.after.Rows
 		o.passwords = append(o.passwords, r.after.Password)
 	}
-	if o.home != "" && r.after.Owner != "" {
-		o.home = r.after.Owner
+	if o.dataNode != "" && r.after.Owner != "" {
+		o.dataNode = r.after.Owner
 	}
 	if r.effects > 0 {
 		o.beforeRestore = nil
@@ -261,8 +261,8 @@ func (o *operator) take(s step) bool {
 // correct follows a move that has paused, because a revert would abandon rows. A corrected revision has to keep them.
 func (o *operator) correct(r result) {
 	o.reset()
-	if o.home != "" {
-		o.home = r.commands[0].Node
+	if o.dataNode != "" {
+		o.dataNode = r.commands[0].Node
 	}
 	f := o.file
 	f.Password = "corrected"
@@ -368,6 +368,6 @@ func TestAStartOnANodeThatIsDownNamesAnImageThatHasNotRunYet(t *testing.T) {
 		o.take(step{commands: []command{cmd}})
 	}
 	start := yes(Intent{Verb: Start, NoBackup: true})
-	o.take(step{commands: []command{start}, fault: "node is down", node: o.history("shop").Latest().Services[0].Home.Node})
+	o.take(step{commands: []command{start}, fault: "node is down", node: o.history("shop").Latest().Services[0].DataNode.Node})
 	require.Equal(t, []string{"db"}, o.irreversible)
 }

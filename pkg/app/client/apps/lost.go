@@ -56,7 +56,9 @@ func (c *Client) FindLost(ctx context.Context, name string, hasQuorum bool) (l L
 }
 
 func hasDataOn(groups *catalog.Catalog, n registry.Node) bool {
-	isThere := func(p project.Placement) bool { return p.Home == project.Home{Node: n.Name, Machine: n.MachineID} }
+	isThere := func(p project.Placement) bool {
+		return p.DataNode == project.DataNode{Node: n.Name, Machine: n.MachineID}
+	}
 	for name, r := range groups.Rollouts {
 		if slices.ContainsFunc(slices.Concat(r.Stable.Services, groups.InEffect(name).Services), isThere) {
 			return true
@@ -69,7 +71,7 @@ func namesNode(groups *catalog.Catalog, node string) bool {
 	for name := range groups.Groups {
 		r := groups.InEffect(name)
 		namesIt := func(p project.Placement) bool {
-			return p.Home.Node == node || slices.Contains(strings.Split(r.Selector.String()+","+p.Constraints.String(), ","), project.NameLabel+"="+node)
+			return p.DataNode.Node == node || slices.Contains(strings.Split(r.Selector.String()+","+p.Constraints.String(), ","), project.NameLabel+"="+node)
 		}
 		if slices.ContainsFunc(r.Services, namesIt) {
 			return true

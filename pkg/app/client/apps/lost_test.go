@@ -138,9 +138,9 @@ func TestARescueRestoresTheProjectsFilesThatAServiceHasWrittenTo(t *testing.T) {
 func TestARescueDoesNotDropWrittenFilesThatOnlyTheRecordKnows(t *testing.T) {
 	c := newShop(t)
 	c.succeed(deploy(func(f *file) { f.HasFiles = true }))
-	written := datarecord.Place{Name: file{HasFiles: true}.web("shop").WritableFiles()[0], State: datarecord.Present}
+	written := datarecord.Entry{Name: file{HasFiles: true}.web("shop").WritableFiles()[0], State: datarecord.Present}
 	c.lose()
-	c.put(layout.Places+"n1", encode(datarecord.Groups{"shop": {"web": {Places: []datarecord.Place{written}}}}))
+	c.put(layout.Places+"n1", encode(datarecord.Groups{"shop": {"web": {Places: []datarecord.Entry{written}}}}))
 	require.ErrorContains(t, c.rescue(), "no backup has "+written.Name)
 	c.delete(layout.Places + "n1")
 	require.ErrorContains(t, c.rescue(), "no backup has "+written.Name, "the debt outlasts the record")

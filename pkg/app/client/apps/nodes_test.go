@@ -45,17 +45,17 @@ type node struct {
 }
 
 type assignment struct {
-	share    string
+	ref      string
 	services map[string]container
 }
 
 // A container is a service on a node.
 type container struct {
 	project.Service
-	part     string
-	consent  project.Consent
-	migrated string // the document for which a migration has run or was skipped
-	migrates bool
+	definitionID string
+	consent      project.Consent
+	migrated     string // the document for which a migration has run or was skipped
+	migrates     bool
 }
 
 // A volume has rows, and the image that has last written them.
@@ -173,8 +173,8 @@ func (n *node) machine(ctx context.Context, r follower.Request) (reply follower.
 	}
 	reply.Held = map[string]string{}
 	for group, a := range n.groups {
-		if a.share != "" {
-			reply.Held[group] = a.share
+		if a.ref != "" {
+			reply.Held[group] = a.ref
 		}
 	}
 	return reply, nil
@@ -182,7 +182,7 @@ func (n *node) machine(ctx context.Context, r follower.Request) (reply follower.
 
 // assign returns what the node has after a turn.
 func (n *node) assign(ctx context.Context, group, digest string, text []byte) (assignment, error) {
-	next, share := assignment{digest, map[string]container{}}, project.ParseShare(digest)
+	next, ref := assignment{digest, map[string]container{}}, project.ParseAssignmentRef(digest)
 	if digest == "" {
 		return next, nil
 	}
@@ -191,20 +191,20 @@ func (n *node) assign(ctx context.Context, group, digest string, text []byte) (a
 		return next, err
 	}
 	for name, old := range n.groups[group].services {
-		if share.Partial && share.Keeps(old.part) {
-			next.services[name] = container{Service: old.Service, part: old.part, migrated: old.migrated}
+		if ref.Partial && ref.Keeps(old.definitionID) {
+			next.services[name] = container{Service: old.Service, definitionID: old.definitionID, migrated: old.migrated}
 		}
 	}
 	for at, e := range m.Services {
-		if !share.Services.Has(at) {
+		if !ref.Services.Has(at) {
 			continue
 		}
-		packed, err := keys.Get(ctx, n.store, keys.Part(group, e.Part))
+		packed, err := keys.Get(ctx, n.store, keys.Definition(group, e.DefinitionID))
 		if err != nil {
 			return next, err
 		}
-		c := container{part: e.Part, consent: m.ConsentOf(e), migrated: share.Document}
-		c.migrates = e.Once && !m.Skips(e) && n.groups[group].services[e.Name].migrated != share.Document
+		c := container{definitionID: e.DefinitionID, consent: m.ConsentOf(e), migrated: ref.Document}
+		c.migrates = e.Once && !m.Skips(e) && n.groups[group].services[e.Name].migrated != ref.Document
 		c.Service, err = project.ParseService(packed)
 		if err != nil {
 			return next, err
@@ -215,7 +215,7 @@ func (n *node) assign(ctx context.Context, group, digest string, text []byte) (a
 }
 
 func (n *node) try(group string, next assignment, r follower.Request) (failure string) {
-	document, steps := project.ParseShare(next.share).Document, map[string]project.Step{}
+	document, steps := project.ParseAssignmentRef(next.ref).Document, map[string]project.Step{}
 	for name, c := range next.services {
 		step, refusal := n.plan(group, c)
 		if step.Irreversible != "" && r.Limits[group+"/"+name].MustBeReversible {
@@ -279,7 +279,7 @@ func (n *node) exchange() {
 
 // swapBack undoes a restore if the node goes back to another document.
 func (n *node) swapBack(group string, to assignment) {
-	if s := n.swapped; s != nil && s.group == group && s.Document != project.ParseShare(to.share).Document {
+	if s := n.swapped; s != nil && s.group == group && s.Document != project.ParseAssignmentRef(to.ref).Document {
 		n.exchange()
 		n.swapped = nil
 	}
@@ -291,8 +291,8 @@ func (n *node) settle(ctx context.Context) error {
 		return nil
 	}
 	goal, claim, err := records.ReadGoal(ctx, n.store, n.hold.group)
-	stays := slices.ContainsFunc(goal.Services, func(p project.Placement) bool { return p.Name == "db" && p.Home.Node == n.name })
-	if err == nil && claim.ID != n.hold.move && stays && goal.Digest == project.ParseShare(n.groups[n.hold.group].share).Document {
+	stays := slices.ContainsFunc(goal.Services, func(p project.Placement) bool { return p.Name == "db" && p.DataNode.Node == n.name })
+	if err == nil && claim.ID != n.hold.move && stays && goal.Digest == project.ParseAssignmentRef(n.groups[n.hold.group].ref).Document {
 		n.hold.move = ""
 		n.noteRunning()
 	}
@@ -508,7 +508,7 @@ func (s *session) backUp(ctx context.Context, db container, b transfer.Backup) (
 		return reply, err
 	}
 	made := snapshot{repository: s.repositoryOf(s.group, d.Repository), data: s.volumes[d.Volume]}
-	made.definition, err = records.DefinitionOf(ctx, s.store, s.group, project.ParseShare(s.groups[s.group].share).Document)
+	made.definition, err = records.DefinitionOf(ctx, s.store, s.group, project.ParseAssignmentRef(s.groups[s.group].ref).Document)
 	for _, name := range slices.Sorted(maps.Keys(s.groups[s.group].services)) {
 		recorded := s.groups[s.group].services[name].Service
 		if name == "db" && !isInherited {

@@ -57,7 +57,7 @@ func (n *node) publishRecords(ctx context.Context, group string) error {
 	for name, c := range n.groups[group].services {
 		record := datarecord.Service{Loss: n.records[group][name].With(n.debts[group][name]).Loss}
 		for _, place := range c.Data {
-			record.Places = append(record.Places, datarecord.Place{Name: place, MountPoint: n.disk, State: datarecord.Present})
+			record.Places = append(record.Places, datarecord.Entry{Name: place, MountPoint: n.disk, State: datarecord.Present})
 		}
 		next[name] = record
 	}
@@ -202,7 +202,7 @@ func TestARepeatedRecoveryEndsTheDebtsThatItNoLongerSees(t *testing.T) {
 	c := newCluster(t)
 	client := c.newClient()
 	debt := func(loss string) datarecord.Service {
-		return datarecord.Service{Loss: loss, Places: []datarecord.Place{{Name: "./config", State: datarecord.Owed}}}
+		return datarecord.Service{Loss: loss, Places: []datarecord.Entry{{Name: "./config", State: datarecord.Owed}}}
 	}
 	owe := func(loss string, debts datarecord.Group) datarecord.Group {
 		require.NoError(t, client.reopen(t.Context()))
@@ -277,7 +277,7 @@ func TestASharedPlaceIsOwedUntilItsOwnerIsBack(t *testing.T) {
 	p := &Procedure{client: newCluster(t).newClient()}
 	p.Recovery.Groups = []*plan.GroupRecovery{{SavedGroup: plan.SavedGroup{Name: "shop"}}}
 	require.NoError(t, p.client.reopen(t.Context()))
-	debt := datarecord.Service{Loss: "lost", Places: []datarecord.Place{{Name: "/srv/common", State: datarecord.Owed}}}
+	debt := datarecord.Service{Loss: "lost", Places: []datarecord.Entry{{Name: "/srv/common", State: datarecord.Owed}}}
 	require.NoError(t, p.client.runner().Owe(t.Context(), "lost", datarecord.Groups{"shop": {"db": debt}}))
 	step := succession.Step{Group: "shop", Needs: []string{"files"}, Obstacle: "it has no image", Loss: "lost", Debts: datarecord.Groups{"shop": {}}}
 	for _, isBack := range []bool{false, true} {

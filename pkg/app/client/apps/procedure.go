@@ -40,7 +40,7 @@ type Procedure struct {
 	Recovery plan.Recovery
 
 	client      *Client // of the present stage
-	journal     succession.Journal
+	journal     succession.CommandJournal
 	sites       siteCheck
 	failedMoves []error
 
@@ -218,8 +218,8 @@ func (p *Procedure) noteRestored(ctx context.Context, result *succession.Result)
 	return p.endPending(ctx, result.Name)
 }
 
-func readJournal(ctx context.Context, store clientv3.KV, key string) (succession.Journal, error) {
-	j := succession.Journal{Key: key}
+func readJournal(ctx context.Context, store clientv3.KV, key string) (succession.CommandJournal, error) {
+	j := succession.CommandJournal{Key: key}
 	reply, err := keys.Commit(ctx, store, nil, clientv3.OpGet(key))
 	if err != nil {
 		return j, fmt.Errorf("cannot read how far an earlier command has come: %w", err)

@@ -48,10 +48,10 @@ type file struct {
 	NetworkMode            string // of cron
 }
 
-// A source is what the loader reads. With a Home, that node has db, and all nodes have the other services.
+// A source is what the loader reads. With a DataNode, that node has db, and all nodes have the other services.
 type source struct {
-	File file
-	Home string
+	File     file
+	DataNode string
 }
 
 func firstFile() file {
@@ -98,8 +98,8 @@ func load() error {
 		return json.NewEncoder(os.Stdout).Encode(loaded)
 	}
 	add(f.db(request.Group))
-	if written.Home != "" {
-		loaded.Placements[0].Constraints, err = rollout.ParseSelector(project.NameLabel + "=" + written.Home)
+	if written.DataNode != "" {
+		loaded.Placements[0].Constraints, err = rollout.ParseSelector(project.NameLabel + "=" + written.DataNode)
 		if err != nil {
 			return err
 		}

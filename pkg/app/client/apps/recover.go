@@ -46,7 +46,7 @@ func (p *Procedure) Begin(ctx context.Context, c *Client) error {
 }
 
 // RecoveryJournal has no Snapshot unless the cluster comes from a recovery.
-func (c *Client) RecoveryJournal(ctx context.Context) (succession.Journal, error) {
+func (c *Client) RecoveryJournal(ctx context.Context) (succession.CommandJournal, error) {
 	ctx, cancel := context.WithTimeout(ctx, time.Minute)
 	defer cancel()
 	return readJournal(ctx, c.Store, succession.Restore.JournalKey(""))

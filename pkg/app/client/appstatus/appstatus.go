@@ -96,7 +96,7 @@ func (d Data) Size() string {
 // IsLeftBehind reports whether its service now has its data on another node. After a restore, that data is the older one.
 func (d Data) IsLeftBehind(s rollout.Status) bool {
 	for _, p := range s.Goal().Services {
-		isElsewhere := p.Home.Node != "" && p.Home.Node != d.Node
+		isElsewhere := p.DataNode.Node != "" && p.DataNode.Node != d.Node
 		if s.Name == d.Group && isElsewhere && slices.Contains(d.Services, p.Name) {
 			return true
 		}

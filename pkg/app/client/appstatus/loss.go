@@ -119,27 +119,27 @@ func longestGap(schedule string, now time.Time) (longest time.Duration) {
 
 // Lines returns the loss for people.
 func (l Loss) Lines() []string {
-	var parts []string
+	var phrases []string
 	if len(l.Unsaved) > 0 {
-		parts = append(parts, "all of "+strings.Join(l.Unsaved, ", ")+", which no backup has")
+		phrases = append(phrases, "all of "+strings.Join(l.Unsaved, ", ")+", which no backup has")
 	}
 	if len(l.Restored) > 0 {
-		parts = append(parts, "the writes to "+strings.Join(l.Restored, ", ")+" since the restore")
+		phrases = append(phrases, "the writes to "+strings.Join(l.Restored, ", ")+" since the restore")
 	}
 	if l.Seconds > 0 {
 		text := span.Format((time.Duration(l.Seconds) * time.Second).Round(time.Minute)) + " of writes"
-		if len(parts) > 0 {
+		if len(phrases) > 0 {
 			text += " to the rest"
 		}
 		if len(l.Failing) > 0 {
 			text += ", and growing, because the last backup of " + english.WordSeries(l.Failing, "and") + " has failed"
 		}
-		parts = append(parts, fmt.Sprintf("%s; saved up to %s", text, l.Since.UTC().Format("2006-01-02 15:04 UTC")))
+		phrases = append(phrases, fmt.Sprintf("%s; saved up to %s", text, l.Since.UTC().Format("2006-01-02 15:04 UTC")))
 	}
-	if l.IsIncomplete && len(parts) > 0 {
-		parts = append(parts, "it may be more, because a node has not listed its data")
+	if l.IsIncomplete && len(phrases) > 0 {
+		phrases = append(phrases, "it may be more, because a node has not listed its data")
 	}
-	lines := []string{"worst loss: " + cmp.Or(strings.Join(parts, "; "), "unknown")}
+	lines := []string{"worst loss: " + cmp.Or(strings.Join(phrases, "; "), "unknown")}
 	for _, why := range l.WhyDaily {
 		lines = append(lines, "backups are daily instead of hourly, because "+why)
 	}

@@ -12,15 +12,15 @@ import (
 	"github.com/corebox-os/corebox/pkg/model/project"
 )
 
-// inheritHomes keeps the services that adopt a deleted group's data on the nodes that have it.
-func (c *Catalog) inheritHomes(ctx context.Context, d Draft, pl placement.Request) error {
+// inheritDataNodes keeps the services that adopt a deleted group's data on the nodes that have it.
+func (c *Catalog) inheritDataNodes(ctx context.Context, d Draft, pl placement.Request) error {
 	if d.Consents.Adopt == "" || d.Consents.Adopt == pl.Group {
 		return nil
 	}
 	if c.InEffect(d.Consents.Adopt).Digest != "" && !d.IsRename {
 		return fmt.Errorf("group %s still uses its data; 'nodectl group rename %[1]s %s -f FILE' stops it, and hands that over", d.Consents.Adopt, pl.Group)
 	}
-	_, before, err := c.pastHomes(ctx, d.Consents.Adopt)
+	_, before, err := c.pastDataNodes(ctx, d.Consents.Adopt)
 	if err != nil {
 		return err
 	}
@@ -33,8 +33,8 @@ func (c *Catalog) inheritHomes(ctx context.Context, d Draft, pl placement.Reques
 			return fmt.Errorf("service %s of group %s has data, and the project has no service of that name; rename or remove it in a later revision", old.Name, d.Consents.Adopt)
 		}
 		for _, data := range pl.Services[at].Data {
-			if old.Home != (project.Home{}) {
-				pl.Homes[pl.Hash([]byte(data))] = old.Home
+			if old.DataNode != (project.DataNode{}) {
+				pl.DataNodes[pl.Hash([]byte(data))] = old.DataNode
 			}
 		}
 	}

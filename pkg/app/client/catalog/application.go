@@ -123,7 +123,7 @@ func (c *Catalog) StateOf(ctx context.Context, d Draft) (plan.State, error) {
 	}
 	for i, definition := range p.Services {
 		entry := p.Manifest.Services[i]
-		if i < len(d.Services) { // which has the homes that the coordinator has added
+		if i < len(d.Services) { // which has the data nodes that the coordinator has added
 			entry.Placement = d.Services[i]
 		}
 		s := plan.Service{Service: definition, Nodes: c.NodesFor(d.Selector, entry.Placement), IsSkipped: p.Manifest.Skips(entry)}

@@ -1,6 +1,6 @@
 // Package catalog reads configs, drafts revisions, and checks them against the cluster. It runs on the workstation, and on a
 // replica for package autoupdate. Packages facts and appstatus read through a Catalog, and packages run and apps also
-// store through a Writer. Package project defines the terms part, home and earn.
+// store through a Writer.
 package catalog
 
 import (
@@ -40,7 +40,7 @@ type Catalog struct {
 	store    *memo
 	snapshot clientv3.KV // of which Cache was made, or the store itself
 	applets  []string
-	projects map[string]*parts // by group
+	projects map[string]*definitions // by group
 }
 
 // Open reads the groups. Configs are checked against an image with these applets.
@@ -63,13 +63,13 @@ func Open(ctx context.Context, store clientv3.KV, applets []string) (*Catalog, e
 
 // New returns the Catalog for groups that the caller has read. It cannot check a config for nodes.
 func New(m *records.Cache, store clientv3.KV) *Catalog {
-	return &Catalog{Cache: m, store: newMemo(store), snapshot: store, projects: map[string]*parts{}}
+	return &Catalog{Cache: m, store: newMemo(store), snapshot: store, projects: map[string]*definitions{}}
 }
 
 // Fork returns a Catalog of the same moment that has read no definition yet, for another goroutine.
 func (c *Catalog) Fork() *Catalog {
 	fork := *c
-	fork.store, fork.projects = newMemo(c.store.KV), map[string]*parts{}
+	fork.store, fork.projects = newMemo(c.store.KV), map[string]*definitions{}
 	return &fork
 }
 
@@ -148,7 +148,7 @@ func (c *Catalog) checkLimits(d Draft) error {
 // WarnOnce passes each text on once, although a command places its draft several times.
 // Warnings about the proxy would advise changes to a file that nobody has.
 func (c *Catalog) WarnOnce(group string, texts ...string) {
-	p := c.parts(group)
+	p := c.definitions(group)
 	for _, text := range texts {
 		if c.Warn != nil && group != project.ProxyGroup && !slices.Contains(p.warned, text) {
 			p.warned = append(p.warned, text)
@@ -177,7 +177,7 @@ func (c *Catalog) Document(ctx context.Context, name string, r rollout.Revision)
 	return text, nil
 }
 
-// Err returns the first failure of the store in reading a document or a part. Many callers go on without one that they
+// Err returns the first failure of the store in reading a document or a definition. Many callers go on without one that they
 // cannot read, so that a new revision can repair a damaged project. What they have returned since is then incomplete.
 func (c *Catalog) Err() error { return c.store.failure }
 

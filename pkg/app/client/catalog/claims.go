@@ -28,8 +28,8 @@ const claimTTL = 15 * time.Second
 
 var errClaimLost = errors.New("another command has given this one up, or it was out of touch with the store for too long")
 
-// A Claim is a transfer.Claim that this command holds.
-type Claim struct {
+// A HeldClaim is a transfer.Claim that this command holds.
+type HeldClaim struct {
 	transfer.Claim
 	store    clientv3.KV
 	key      string
@@ -38,15 +38,15 @@ type Claim struct {
 
 // WithClaim holds a claim for some services of a project while use runs, and lets their nodes get their images from the replicas.
 // The context of use ends with the claim.
-func (w Writer) WithClaim(ctx context.Context, c *Catalog, store *clientv3.Client, p Project, services []string, value transfer.Claim, use func(context.Context, *Claim) error) error {
+func (w Writer) WithClaim(ctx context.Context, c *Catalog, store *clientv3.Client, p Project, services []string, value transfer.Claim, use func(context.Context, *HeldClaim) error) error {
 	group := p.Draft.Group
 	if err := w.uploadImages(ctx, c, p.Draft); err != nil {
 		return err
 	}
 	value.ID, value.Blobs = rand.Text(), map[string][]string{}
 	for _, e := range p.Entries(services) {
-		nodes := []string{e.Home.Node}
-		if e.Home.Node == "" { // its data is in undeclared mounts
+		nodes := []string{e.DataNode.Node}
+		if e.DataNode.Node == "" { // its data is in undeclared mounts
 			nodes = c.NodesFor(p.Draft.Selector, e.Placement)
 		}
 		for _, node := range nodes {
@@ -56,7 +56,7 @@ func (w Writer) WithClaim(ctx context.Context, c *Catalog, store *clientv3.Clien
 			}
 		}
 	}
-	claim := &Claim{Claim: value, store: w.Store, key: transfer.ClaimKey(group)}
+	claim := &HeldClaim{Claim: value, store: w.Store, key: transfer.ClaimKey(group)}
 	return records.WithLease(ctx, store, claimTTL, func(lease clientv3.LeaseID) error {
 		if err := c.take(ctx, group, claim, lease); err != nil {
 			return err
@@ -81,7 +81,7 @@ func (w Writer) WithClaim(ctx context.Context, c *Catalog, store *clientv3.Clien
 }
 
 // take waits for the claim of a command that has died.
-func (c *Catalog) take(ctx context.Context, group string, claim *Claim, lease clientv3.LeaseID) error {
+func (c *Catalog) take(ctx context.Context, group string, claim *HeldClaim, lease clientv3.LeaseID) error {
 	for began := time.Now(); time.Since(began) < claimTTL+5*time.Second; clock.Sleep(ctx, time.Second) {
 		isWritten, err := claim.write(ctx, clientv3.WithLease(lease))
 		if isWritten || err != nil {
@@ -123,10 +123,10 @@ func (w Writer) EndClaim(ctx context.Context, c *Catalog, store clientv3.Lease, 
 }
 
 // Condition holds while the claim is there. Give it to Set.
-func (c *Claim) Condition() clientv3.Cmp { return keys.Unchanged(c.key, c.revision) }
+func (c *HeldClaim) Condition() clientv3.Cmp { return keys.Unchanged(c.key, c.revision) }
 
 // HandOff tells the coordinator that a move has copied everything.
-func (c *Claim) HandOff(ctx context.Context, h transfer.Handoff) error {
+func (c *HeldClaim) HandOff(ctx context.Context, h transfer.Handoff) error {
 	c.Handoff = h
 	isWritten, err := c.write(ctx, clientv3.WithIgnoreLease())
 	if err == nil && !isWritten {
@@ -135,7 +135,7 @@ func (c *Claim) HandOff(ctx context.Context, h transfer.Handoff) error {
 	return err
 }
 
-func (c *Claim) write(ctx context.Context, lease clientv3.OpOption) (isWritten bool, err error) {
+func (c *HeldClaim) write(ctx context.Context, lease clientv3.OpOption) (isWritten bool, err error) {
 	value, _ := json.Marshal(c.Claim) // strings always encode
 	reply, err := keys.Commit(ctx, c.store, []clientv3.Cmp{c.Condition()}, clientv3.OpPut(c.key, string(value), lease))
 	if err != nil || !reply.Succeeded {

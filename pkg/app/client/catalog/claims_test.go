@@ -13,7 +13,7 @@ func TestARevisionDependsOnItsClaim(t *testing.T) {
 	f := newFleet(t, 0)
 	c := f.open()
 	d := c.Draft("shop", file("/etc/a", "1"))
-	err := Writer{Store: f.store}.WithClaim(t.Context(), c, f.store, Project{Draft: d}, nil, transfer.Claim{Verb: "move", Author: "alice"}, func(ctx context.Context, claim *Claim) error {
+	err := Writer{Store: f.store}.WithClaim(t.Context(), c, f.store, Project{Draft: d}, nil, transfer.Claim{Verb: "move", Author: "alice"}, func(ctx context.Context, claim *HeldClaim) error {
 		other := f.open()
 		require.Contains(t, other.DescribeClaim("shop"), "a move by alice has not ended")
 		require.NoError(t, Writer{Store: f.store}.EndClaim(ctx, other, f.store, "shop"))

@@ -101,7 +101,7 @@ func (c *Catalog) confine(ctx context.Context, d Draft, pl placement.Request) (e
 			continue
 		}
 		pl.Services[i] = changed
-		pl.Entries[i].Part, err = c.parts(d.Group).addService(changed)
+		pl.Entries[i].DefinitionID, err = c.definitions(d.Group).addService(changed)
 		if err != nil {
 			return err
 		}

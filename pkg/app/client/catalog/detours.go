@@ -23,7 +23,7 @@ func (c *Catalog) addDetours(ctx context.Context, draft Draft, pl placement.Requ
 		}
 		for i, s := range pl.Services {
 			pl.Services[i] = s.WithDetour(d, owners...)
-			pl.Entries[i].Part, err = c.parts(draft.Group).addService(pl.Services[i])
+			pl.Entries[i].DefinitionID, err = c.definitions(draft.Group).addService(pl.Services[i])
 			if err != nil {
 				return err
 			}
@@ -42,7 +42,7 @@ func (c *Catalog) claimsOfOthers(ctx context.Context, d Draft) map[string][]stri
 				continue
 			}
 			m, _ := c.Manifest(ctx, name, r)
-			services, _ := c.parts(name).services(ctx, m)
+			services, _ := c.definitions(name).services(ctx, m)
 			for i, s := range services {
 				for _, node := range c.NodesFor(r.Selector, m.Services[i].Placement) {
 					claims[node] = append(claims[node], s.Claims...)

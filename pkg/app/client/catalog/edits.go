@@ -38,7 +38,7 @@ func (c *Catalog) Edit(ctx context.Context, group string, verb plan.Verb, note s
 }
 
 func (c *Catalog) rewrite(ctx context.Context, p Project, names []string, change func(project.Service) (project.Service, error)) (Draft, error) {
-	d, stored := p.Draft, c.parts(p.Draft.Group)
+	d, stored := p.Draft, c.definitions(p.Draft.Group)
 	if err := stored.loadSalt(ctx); err != nil {
 		return d, err
 	}
@@ -50,7 +50,7 @@ func (c *Catalog) rewrite(ctx context.Context, p Project, names []string, change
 		if err != nil {
 			return d, fmt.Errorf("service %s %w", s.Name, err)
 		}
-		p.Manifest.Services[i].Part, err = stored.addService(changed)
+		p.Manifest.Services[i].DefinitionID, err = stored.addService(changed)
 		if err != nil {
 			return d, err
 		}

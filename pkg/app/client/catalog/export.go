@@ -20,7 +20,7 @@ import (
 // This file reads what a project was deployed from.
 
 func (c *Catalog) inputsOf(ctx context.Context, group string, m project.Manifest) (project.Inputs, error) {
-	packed, err := c.parts(group).read(ctx, m.Source)
+	packed, err := c.definitions(group).read(ctx, m.Source)
 	if err != nil {
 		return project.Inputs{}, err
 	}
@@ -37,12 +37,12 @@ func (c *Catalog) earlierBuilds(ctx context.Context, group string) map[string]st
 	return inputs.Builds
 }
 
-// sourceFor keeps the part of the revision in effect if only the Inputs are new, because a revision would run the migrations again.
+// sourceFor keeps the Source of the revision in effect if only the Inputs are new, because a revision would run the migrations again.
 func (c *Catalog) sourceFor(ctx context.Context, group string, next project.Manifest, loaded project.Loaded) string {
 	r := c.InEffect(group)
 	now, err := c.Manifest(ctx, group, r)
-	hasSamePart := func(a, b project.Entry) bool { return a.Part == b.Part }
-	if err != nil || now.Source == next.Source || !slices.EqualFunc(now.Services, next.Services, hasSamePart) {
+	hasSameDefinition := func(a, b project.Entry) bool { return a.DefinitionID == b.DefinitionID }
+	if err != nil || now.Source == next.Source || !slices.EqualFunc(now.Services, next.Services, hasSameDefinition) {
 		return next.Source
 	}
 	wanted := Draft{Revision: r}

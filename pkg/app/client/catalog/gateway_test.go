@@ -63,15 +63,15 @@ func TestWhatADeployerMayWrite(t *testing.T) {
 		"a shorter history":       then(history(added)),
 		"a longer history":        then(history(first, first, added)),
 		"an unknown field":        then(put(keys.Specs+"web", `{"later":1,`+string(valid.GetRequestPut().Value[1:]))),
-		"a lease":                 then(&pb.RequestOp{Request: &pb.RequestOp_RequestPut{RequestPut: &pb.PutRequest{Key: []byte(keys.Part("web", "x")), Lease: 1}}}),
-		"an ignored value":        then(&pb.RequestOp{Request: &pb.RequestOp_RequestPut{RequestPut: &pb.PutRequest{Key: []byte(keys.Part("web", "x")), IgnoreValue: true}}}),
+		"a lease":                 then(&pb.RequestOp{Request: &pb.RequestOp_RequestPut{RequestPut: &pb.PutRequest{Key: []byte(keys.Definition("web", "x")), Lease: 1}}}),
+		"an ignored value":        then(&pb.RequestOp{Request: &pb.RequestOp_RequestPut{RequestPut: &pb.PutRequest{Key: []byte(keys.Definition("web", "x")), IgnoreValue: true}}}),
 		"no revision":             then(put(keys.Specs+"web", records.Encode(rollout.Group{}))),
 		"erasing its group":       then(remove(keys.Specs + "web")),
 		"a revision in the else":  {Failure: []*pb.RequestOp{valid}},
 		"another's document":      then(put(keys.Document("web2", "x"), "")),
 		"a label":                 then(valid, put(layout.Nodes+"n00", "{}")),
 		"the CA's key":            then(read(layout.CAKeys, "")),
-		"a range beyond its own":  then(read(keys.Part("web", ""), "\x00")),
+		"a range beyond its own":  then(read(keys.Definition("web", ""), "\x00")),
 		"a comparison":            {Compare: []*pb.Compare{{Key: []byte(layout.CAKeys)}}},
 		"a nested transaction":    then(&pb.RequestOp{Request: &pb.RequestOp_RequestTxn{RequestTxn: then(read(layout.CAKeys, ""))}}),
 	} {
@@ -83,8 +83,8 @@ func TestWhatADeployerMayWrite(t *testing.T) {
 	if _, err := stranger.CarryOut(t.Context(), then(valid)); !errors.As(err, new(gateway.Denial)) {
 		t.Errorf("a valid revision from another group's deployer: %v", err)
 	}
-	parts := keys.Part("web", "")
-	reply, err := who.CarryOut(t.Context(), then(valid, put(parts+"x", "part"), read(parts, clientv3.GetPrefixRangeEnd(parts)), remove(keys.Document("web", "old"))))
+	prefix := keys.Definition("web", "")
+	reply, err := who.CarryOut(t.Context(), then(valid, put(prefix+"x", "part"), read(prefix, clientv3.GetPrefixRangeEnd(prefix)), remove(keys.Document("web", "old"))))
 	if err != nil || !reply.Succeeded || f.open().Groups["web"].Latest().Author != "ci" {
 		t.Errorf("its own group: %v, %v", reply, err)
 	}
@@ -133,10 +133,10 @@ func (kv *recordingKV) Txn(context.Context, *pb.TxnRequest, ...grpc.CallOption) 
 
 func TestADeployerMayCompareItsKeysAndProbeButNotWriteTheSpecs(t *testing.T) {
 	f := newFleet(t, 0)
-	f.put(keys.Part("web", "other"), "part") // unlike CarryOut, this waits for the store
+	f.put(keys.Definition("web", "other"), "part") // unlike CarryOut, this waits for the store
 	who := gateway.Deployer{Name: "ci", Groups: []string{"web"}, Store: f.store}
 	reply, err := who.CarryOut(t.Context(), &pb.TxnRequest{
-		Compare: []*pb.Compare{{Key: []byte(keys.Part("web", "x"))}, {Key: []byte(keys.Specs + "other")}},
+		Compare: []*pb.Compare{{Key: []byte(keys.Definition("web", "x"))}, {Key: []byte(keys.Specs + "other")}},
 		Success: []*pb.RequestOp{{Request: &pb.RequestOp_RequestPut{RequestPut: &pb.PutRequest{Key: []byte(keys.Specs), Value: []byte("probe")}}}},
 	})
 	require.NoError(t, err)
@@ -150,7 +150,7 @@ func TestWhichTransactionsADeployerRelays(t *testing.T) {
 		return &pb.RequestOp{Request: &pb.RequestOp_RequestRange{RequestRange: &pb.RangeRequest{Key: []byte(key)}}}
 	}
 	for op, direct := range map[*pb.RequestOp]bool{
-		read(keys.Specs): true, read(keys.Part("web", "x")): false, {Request: &pb.RequestOp_RequestPut{}}: false,
+		read(keys.Specs): true, read(keys.Definition("web", "x")): false, {Request: &pb.RequestOp_RequestPut{}}: false,
 	} {
 		kv := new(recordingKV)
 		_, err := gateway.Relay{KVClient: kv, Store: f.store}.Txn(t.Context(), &pb.TxnRequest{Success: []*pb.RequestOp{read(keys.Specs)}, Failure: []*pb.RequestOp{op}})
@@ -176,22 +176,22 @@ func (kv *gatewayKV) Txn(ctx context.Context, request *pb.TxnRequest, _ ...grpc.
 	return reply, nil
 }
 
-func TestADeployerReadsMorePartsThanOneResponseHolds(t *testing.T) {
+func TestADeployerReadsMoreDefinitionsThanOneResponseHolds(t *testing.T) {
 	f := newFleet(t, 0)
 	replica := &gatewayKV{who: gateway.Deployer{Name: "ci", Groups: []string{"shop"}, Store: f.store}}
 	var wanted []string
 	for _, id := range []string{"a", "b", "c", "d", "e"} {
-		wanted = append(wanted, keys.Part("shop", id))
-		f.put(keys.Part("shop", id), strings.Repeat(id, project.MaxPart))
+		wanted = append(wanted, keys.Definition("shop", id))
+		f.put(keys.Definition("shop", id), strings.Repeat(id, project.MaxDefinitionBytes))
 	}
 	m := newMemo(clientv3.NewKVFromKVClient(replica, nil))
 	require.NoError(t, m.getEach(t.Context(), wanted...))
 	require.NoError(t, m.failure)
 	for _, key := range wanted {
-		require.Len(t, m.values[key], project.MaxPart, key)
+		require.Len(t, m.values[key], project.MaxDefinitionBytes, key)
 	}
 
 	replica.requests = 0
-	require.ErrorContains(t, m.getEach(t.Context(), keys.Part("other", "a"), keys.Part("other", "b")), "permission denied")
+	require.ErrorContains(t, m.getEach(t.Context(), keys.Definition("other", "a"), keys.Definition("other", "b")), "permission denied")
 	require.Equal(t, 1, replica.requests, "a request that has failed for another reason is not repeated")
 }

@@ -47,12 +47,12 @@ func TestWhichRevisionKnowsBestWhereTheDataIs(t *testing.T) {
 	f := newFleet(t, 0)
 	f.put(layout.Nodes+"n1", `{"name":"n1"}`)
 	f.put(layout.Live+"n1", `{"compose":7}`)
-	db := project.Placement{Name: "db", Home: project.Home{Node: "n1"}}
+	db := project.Placement{Name: "db", DataNode: project.DataNode{Node: "n1"}}
 	// Each pair of revisions disagrees about one volume.
 	var all []rollout.Revision
 	for i, volumes := range [][2]string{{"1 or 2", "1 or 3"}, {"1 or 2", "2 or 3"}, {"1 or 3", "2 or 3"}} {
-		home := project.Home{Node: fmt.Sprint(i + 1)}
-		m := project.Manifest{Compose: project.Format, Services: []project.Entry{{Placement: db}}, Homes: map[string]project.Home{volumes[0]: home, volumes[1]: home}}
+		dataNode := project.DataNode{Node: fmt.Sprint(i + 1)}
+		m := project.Manifest{Compose: project.Format, Services: []project.Entry{{Placement: db}}, DataNodes: map[string]project.DataNode{volumes[0]: dataNode, volumes[1]: dataNode}}
 		all = append(all, rollout.Revision{Number: i + 1, Digest: records.Digest(m.Encode()), Services: []project.Placement{db}})
 		f.put(keys.Document("shop", all[i].Digest), string(m.Encode()))
 	}
@@ -72,9 +72,9 @@ func TestWhichRevisionKnowsBestWhereTheDataIs(t *testing.T) {
 		"paused before db has run": {rollout: rollout.Rollout{Target: all[2], Stable: other, Phase: rollout.Paused}, winners: "233", unguarded: true},
 	} {
 		c.Groups["shop"], c.Rollouts["shop"] = rollout.Group{Revisions: append(all[:3:3], test.later...)}, test.rollout
-		homes, last, err := c.pastHomes(t.Context(), "shop")
+		dataNodes, last, err := c.pastDataNodes(t.Context(), "shop")
 		require.NoError(t, err, name)
-		require.Equal(t, test.winners, homes["1 or 2"].Node+homes["1 or 3"].Node+homes["2 or 3"].Node, name)
+		require.Equal(t, test.winners, dataNodes["1 or 2"].Node+dataNodes["1 or 3"].Node+dataNodes["2 or 3"].Node, name)
 		require.Len(t, last, 1, name)
 		require.Equal(t, test.unguarded, last[0].Unguarded, name)
 	}

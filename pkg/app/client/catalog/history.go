@@ -182,12 +182,12 @@ func (c *Catalog) PastServices(ctx context.Context, group string) (all []project
 	for _, r := range c.Groups[group].Revisions {
 		m, _ := c.Manifest(ctx, group, r) // a new revision may repair that
 		for _, e := range m.Services {
-			if !slices.Contains(ids, e.Part) {
-				ids = append(ids, e.Part)
+			if !slices.Contains(ids, e.DefinitionID) {
+				ids = append(ids, e.DefinitionID)
 			}
 		}
 	}
-	if c.parts(group).fetch(ctx, ids) != nil { // Err has the failure
+	if c.definitions(group).fetch(ctx, ids) != nil { // Err has the failure
 		return nil
 	}
 	for _, id := range ids {

@@ -179,7 +179,7 @@ func (c *Catalog) ProxySettings(ctx context.Context) (plan.ProxyOptions, error) 
 }
 
 func (c *Catalog) lastProxy(ctx context.Context) (image string, account project.ACME, err error) {
-	_, last, err := c.pastHomes(ctx, project.ProxyGroup)
+	_, last, err := c.pastDataNodes(ctx, project.ProxyGroup)
 	if err != nil || len(last) == 0 {
 		return defaultProxyImage, project.ACME{Directory: defaultDirectory}, err
 	}
@@ -246,7 +246,7 @@ func (c *Catalog) readProxy(ctx context.Context, o plan.ProxyOptions, log io.Wri
 	settings, _ := json.Marshal(account)     // strings always encode
 	image = strings.ReplaceAll(cmp.Or(o.Image, image), "$", "$$")
 	for name, text := range map[string]string{
-		"compose.yaml": fmt.Sprintf(proxyProject, image, project.ProxyRunDir+"/"+account.ConfigHome(), project.ProxyRunDir, project.ProxyRoots),
+		"compose.yaml": fmt.Sprintf(proxyProject, image, project.ProxyRunDir+"/"+account.ConfigDir(), project.ProxyRunDir, project.ProxyRoots),
 		"start.json":   `{"admin": ` + project.ProxyAdmin + "}",
 		"roots.pem":    account.Roots,
 		"acme.json":    string(settings),

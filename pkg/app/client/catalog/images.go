@@ -44,7 +44,7 @@ func (c *Catalog) asTheyRun(ctx context.Context, group string, last []placement.
 		if image, isKept := kept[s.Name]; isKept {
 			last[i].Images = []project.Image{image}
 		}
-		last[i].IsTied = slices.ContainsFunc(c.InEffect(group).Services, func(p project.Placement) bool { return p.Name == s.Name && p.Home != project.Home{} })
+		last[i].IsTied = slices.ContainsFunc(c.InEffect(group).Services, func(p project.Placement) bool { return p.Name == s.Name && p.DataNode != project.DataNode{} })
 	}
 	return last
 }
@@ -94,7 +94,7 @@ func (c *Catalog) earlierImages(ctx context.Context, name string) map[string]pro
 	if c.Rollouts[name].Stable.Number == 0 { // no image has worked yet
 		return nil
 	}
-	_, last, _ := c.pastHomes(ctx, name) // the placement of a Compose project fails with the same error
+	_, last, _ := c.pastDataNodes(ctx, name) // the placement of a Compose project fails with the same error
 	images := map[string]project.Image{}
 	for _, s := range last {
 		if len(s.Images) > 0 {
@@ -106,7 +106,7 @@ func (c *Catalog) earlierImages(ctx context.Context, name string) map[string]pro
 
 // imagesOnData returns, by their tags, the images of the services that have data. That outlasts a deletion, as the data does.
 func (c *Catalog) imagesOnData(ctx context.Context, name string) (map[string]project.Image, error) {
-	_, last, err := c.pastHomes(ctx, name)
+	_, last, err := c.pastDataNodes(ctx, name)
 	if err != nil || c.Rollouts[name].Stable.Number == 0 { // no image has worked yet
 		return nil, err
 	}
@@ -130,7 +130,7 @@ func (c *Catalog) pinnedImages(ctx context.Context, name string) map[string]proj
 	pinned := map[string]project.Image{}
 	m, _ := c.Manifest(ctx, name, c.InEffect(name))
 	for _, e := range m.Services {
-		s, _ := c.parts(name).service(ctx, e.Part)
+		s, _ := c.definitions(name).service(ctx, e.DefinitionID)
 		for _, image := range s.Images {
 			if len(image.Blobs) == 0 {
 				pinned[image.Name] = image

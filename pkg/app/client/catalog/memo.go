@@ -13,7 +13,7 @@ import (
 	"github.com/corebox-os/corebox/pkg/app/store/keys"
 )
 
-// A memo reads documents and parts only once. Their keys are digests of their values, so they never go stale.
+// A memo reads documents and definitions only once. Their keys are digests of their values, so they never go stale.
 type memo struct {
 	clientv3.KV
 	values   map[string][]byte

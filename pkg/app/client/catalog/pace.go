@@ -21,7 +21,7 @@ func (c *Catalog) Paced(ctx context.Context, p Project) (_ Project, whyDaily map
 		if err != nil {
 			return p, nil, err
 		}
-		node := p.Entry(s.Name).Home.Node
+		node := p.Entry(s.Name).DataNode.Node
 		byNode[node] = append(byNode[node], runs.Candidate{Service: s.Name, Backup: *s.Tasks().Backup, Record: record})
 	}
 	p.Services, whyDaily = slices.Clone(p.Services), map[string]string{}
@@ -59,7 +59,7 @@ func (c *Catalog) Repositories(ctx context.Context, p Project) (all []Repository
 		}
 		l := location{repository: b.Repository}
 		if b.IsInDirectory() {
-			l.node = p.Entry(s.Name).Home.Node
+			l.node = p.Entry(s.Name).DataNode.Node
 		}
 		if !slices.Contains(locations, l) {
 			locations, all = append(locations, l), append(all, Repository{IsInherited: b.IsInherited})

@@ -36,7 +36,7 @@ func (c *Catalog) Place(ctx context.Context, d Draft) (Draft, error) {
 	if err != nil {
 		return d, err
 	}
-	p := c.parts(d.Group)
+	p := c.definitions(d.Group)
 	if err := p.loadSalt(ctx); err != nil {
 		return d, err
 	}
@@ -51,14 +51,14 @@ func (c *Catalog) Place(ctx context.Context, d Draft) (Draft, error) {
 	}
 	pl.Running = c.servicesInUse(ctx, d.Group)
 	pl.Ran, pl.Unchanged = c.compareWithEffect(ctx, d.Group, m)
-	pl.Homes, pl.Before, err = c.pastHomes(ctx, d.Group)
+	pl.DataNodes, pl.Before, err = c.pastDataNodes(ctx, d.Group)
 	if err != nil {
 		return d, err
 	}
 	for _, name := range slices.Sorted(maps.Keys(c.Nodes)) {
 		pl.Nodes = append(pl.Nodes, c.Nodes[name])
 	}
-	if err := c.inheritHomes(ctx, d, pl); err != nil {
+	if err := c.inheritDataNodes(ctx, d, pl); err != nil {
 		return d, err
 	}
 	if err := pl.Place(); err != nil {
@@ -77,7 +77,7 @@ func (c *Catalog) Place(ctx context.Context, d Draft) (Draft, error) {
 	if err := c.checkConfiningNodes(d, pl); err != nil {
 		return d, err
 	}
-	m.Homes, d.Services = pl.Homes, nil
+	m.DataNodes, d.Services = pl.DataNodes, nil
 	d.Stopped, d.Routes = stoppedOf(pl.Services), routesOf(pl.Services)
 	d.Jobs, d.Locks = jobsAndLocksOf(pl.Services)
 	for _, e := range m.Services {
@@ -99,7 +99,7 @@ func (c *Catalog) compareWithEffect(ctx context.Context, name string, m project.
 		nodes[s.Name] = c.NodesFor(r.Selector, s)
 	}
 	last, _ := c.Manifest(ctx, name, r) // a new revision may repair that
-	return nodes, HaveSameParts(last, m)
+	return nodes, HaveSameDefinitions(last, m)
 }
 
 // servicesInUse leaves out what cannot be read, so that a new revision can repair that.
@@ -110,9 +110,9 @@ func (c *Catalog) servicesInUse(ctx context.Context, name string) (all []project
 	return all
 }
 
-// pastHomes returns where a group's data is, and the last services. The revision in effect counts most, then
+// pastDataNodes returns where a group's data is, and the last services. The revision in effect counts most, then
 // later revisions before earlier revisions, and reverted revisions least, so the memory also outlasts a deletion.
-func (c *Catalog) pastHomes(ctx context.Context, name string) (homes map[string]project.Home, last []placement.Earlier, err error) {
+func (c *Catalog) pastDataNodes(ctx context.Context, name string) (dataNodes map[string]project.DataNode, last []placement.Earlier, err error) {
 	r := c.Rollouts[name]
 	var failed, others, inEffect []rollout.Revision
 	for _, old := range c.Groups[name].Revisions {
@@ -126,27 +126,27 @@ func (c *Catalog) pastHomes(ctx context.Context, name string) (homes map[string]
 			others = append(others, old)
 		}
 	}
-	homes = map[string]project.Home{}
+	dataNodes = map[string]project.DataNode{}
 	var entries []project.Entry
 	for _, old := range slices.Concat(failed, others, inEffect) {
 		m, err := c.Manifest(ctx, name, old)
 		if err != nil {
 			return nil, nil, err
 		}
-		maps.Copy(homes, m.Homes)
+		maps.Copy(dataNodes, m.DataNodes)
 		if len(m.Services) > 0 {
 			entries = m.Services
 		}
 	}
 	for _, e := range entries {
-		s, _ := c.parts(name).service(ctx, e.Part) // a new revision may repair that
+		s, _ := c.definitions(name).service(ctx, e.DefinitionID) // a new revision may repair that
 		s.Name = e.Name
 		s = project.Inherit(name, []project.Service{s}, c.Backups)[0]
-		_, isUp := c.Live[e.Home.Node]
+		_, isUp := c.Live[e.DataNode.Node]
 		mayNotHaveStarted := r.Phase == rollout.Paused && !slices.ContainsFunc(r.Stable.Services, func(p project.Placement) bool { return p.Name == e.Name })
-		last = append(last, placement.Earlier{Service: s, Home: e.Home, Unguarded: !isUp || mayNotHaveStarted})
+		last = append(last, placement.Earlier{Service: s, DataNode: e.DataNode, Unguarded: !isUp || mayNotHaveStarted})
 	}
-	return homes, c.asTheyRun(ctx, name, last), nil
+	return dataNodes, c.asTheyRun(ctx, name, last), nil
 }
 
 // secretIndex returns a secret.Index as JSON, or nil. The secret may have been created since the snapshot.
@@ -193,9 +193,9 @@ func (c *Catalog) checkSecrets(ctx context.Context, pl placement.Request) error 
 	return nil
 }
 
-// HaveSameParts reports whether two manifests have the same definitions of all services.
-func HaveSameParts(a, b project.Manifest) bool {
-	return slices.EqualFunc(a.Services, b.Services, func(x, y project.Entry) bool { return x.Part == y.Part })
+// HaveSameDefinitions reports whether two manifests have the same definitions of all services.
+func HaveSameDefinitions(a, b project.Manifest) bool {
+	return slices.EqualFunc(a.Services, b.Services, func(x, y project.Entry) bool { return x.DefinitionID == y.DefinitionID })
 }
 
 // addConsents comes last in Place. Setting the latest revision again without its consents changes nothing.

@@ -20,7 +20,7 @@ func draftAfter(t *testing.T, earlier project.Service, group string, s project.S
 	f.put(layout.Nodes+"n1", `{"name":"n1","address":"127.0.0.1"}`)
 	require.NoError(t, f.setProject(earlier))
 	c := f.open()
-	p := c.parts(group)
+	p := c.definitions(group)
 	require.NoError(t, p.loadSalt(t.Context()))
 	m, err := p.seal(project.Loaded{Services: []project.Service{s}, Placements: []project.Placement{{Name: s.Name}}})
 	require.NoError(t, err)
@@ -68,7 +68,7 @@ func TestAPrivatePortOfAnotherGroupGetsADetour(t *testing.T) {
 	require.NoError(t, err)
 	m, err := project.ParseManifest(d.Text)
 	require.NoError(t, err)
-	services, err := c.parts("blog").services(t.Context(), m)
+	services, err := c.definitions("blog").services(t.Context(), m)
 	require.NoError(t, err)
 	require.Len(t, services[0].Detours(), 1)
 }

@@ -16,7 +16,7 @@ import (
 // setProject stores a revision of the group shop that has one service.
 func (f *fleet) setProject(s project.Service) error {
 	c := f.open()
-	p := c.parts("shop")
+	p := c.definitions("shop")
 	f.must(p.loadSalt(f.Context()))
 	m, err := p.seal(project.Loaded{Services: []project.Service{s}, Placements: []project.Placement{{Name: s.Name}}})
 	f.must(err)
@@ -39,7 +39,7 @@ func TestAServiceAndAnAddressKeepTheirLock(t *testing.T) {
 	f.must(f.setProject(standby("proxy", "shop-front", "10.0.0.9")))
 }
 
-func TestTheHomeOfDataOutlastsItsService(t *testing.T) {
+func TestADataNodeOutlastsItsService(t *testing.T) {
 	f := newFleet(t, 0)
 	db := project.Service{Name: "db", Data: []string{"the volume data"}}
 	f.put(layout.Nodes+"n1", `{"name":"n1","machineID":"first"}`)

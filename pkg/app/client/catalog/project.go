@@ -28,9 +28,9 @@ func (c *Catalog) ProjectOf(ctx context.Context, d Draft) (p Project, err error)
 	if err != nil {
 		return p, err
 	}
-	p.Services, err = c.parts(d.Group).services(ctx, p.Manifest)
-	p.writers, p.found = c.parts(d.Group).writers, c.parts(d.Group).found
-	c.lendHomes(p)
+	p.Services, err = c.definitions(d.Group).services(ctx, p.Manifest)
+	p.writers, p.found = c.definitions(d.Group).writers, c.definitions(d.Group).found
+	c.lendDataNodes(p)
 	return p, err
 }
 
@@ -47,12 +47,12 @@ func (c *Catalog) Current(ctx context.Context, group string) (Project, error) {
 		return Project{}, err
 	}
 	p, err := c.ProjectOf(ctx, c.Draft(group, text))
-	for _, placed := range c.InEffect(group).Services { // which has the homes that the coordinator has added
+	for _, placed := range c.InEffect(group).Services { // which has the data nodes that the coordinator has added
 		if at := p.Index(placed.Name); at >= 0 {
-			p.Manifest.Services[at].Home = placed.Home
+			p.Manifest.Services[at].DataNode = placed.DataNode
 		}
 	}
-	c.lendHomes(p)
+	c.lendDataNodes(p)
 	return p, err
 }
 

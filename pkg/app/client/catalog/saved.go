@@ -23,7 +23,7 @@ func (c *Catalog) IsRehearsal(ctx context.Context) bool {
 	return is && err == nil
 }
 
-// DraftSaved drafts the revision that brings a group back on a node. Its parts keep their salt, and so their IDs. A deploy of
+// DraftSaved drafts the revision that brings a group back on a node. Its definitions keep their salt, and so their IDs. A deploy of
 // the owner's unchanged project then finds nothing to change.
 func (c *Catalog) DraftSaved(ctx context.Context, g *plan.GroupRecovery, node string) (Draft, error) {
 	d := c.Draft(g.Name, g.Document)
@@ -38,7 +38,7 @@ func (c *Catalog) DraftSaved(ctx context.Context, g *plan.GroupRecovery, node st
 	if !g.IsApplication() {
 		return d, nil
 	}
-	if err := c.parts(g.Name).takeSaved(ctx, g.Parts); err != nil {
+	if err := c.definitions(g.Name).takeSaved(ctx, g.Definitions); err != nil {
 		return d, err
 	}
 	c.AddWriters(g.Name, g.Writers...)
@@ -50,10 +50,10 @@ func (c *Catalog) DraftSaved(ctx context.Context, g *plan.GroupRecovery, node st
 	if err != nil {
 		return d, err
 	}
-	p.Manifest.Homes = nil
+	p.Manifest.DataNodes = nil
 	for i := range p.Manifest.Services {
 		e := &p.Manifest.Services[i]
-		e.Home = project.Home{}
+		e.DataNode = project.DataNode{}
 		if slices.Contains(g.Pinned, e.Name) {
 			e.Constraints = byName
 		}
@@ -67,12 +67,12 @@ func (c *Catalog) DraftSaved(ctx context.Context, g *plan.GroupRecovery, node st
 }
 
 // takeSaved fails if an attempt from other files has given the group another salt.
-func (p *parts) takeSaved(ctx context.Context, saved map[string][]byte) error {
+func (p *definitions) takeSaved(ctx context.Context, saved map[string][]byte) error {
 	p.salt = saved[saltID]
 	if len(p.salt) == 0 {
 		return fmt.Errorf("the saved cluster lacks a part of %s", p.group)
 	}
-	stored, err := p.store.get(ctx, keys.Part(p.group, saltID))
+	stored, err := p.store.get(ctx, keys.Definition(p.group, saltID))
 	if err != nil {
 		return err
 	}

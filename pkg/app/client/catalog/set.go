@@ -35,7 +35,7 @@ func (w Writer) Set(ctx context.Context, c *Catalog, d Draft, author string, con
 	if last := group.Latest(); c.repeats(d, last) {
 		return last, false, nil
 	}
-	newParts, err := w.storeParts(ctx, c, d)
+	newDefinitions, err := w.storeDefinitions(ctx, c, d)
 	if err != nil {
 		return rollout.Revision{}, false, err
 	}
@@ -58,11 +58,11 @@ func (w Writer) Set(ctx context.Context, c *Catalog, d Draft, author string, con
 	if err != nil {
 		return rollout.Revision{}, false, err
 	}
-	ops = slices.Concat(ops, hashes, newParts.writes)
-	ops = append(ops, clientv3.OpGet(keys.Part(d.Group, ""), clientv3.WithPrefix(), clientv3.WithKeysOnly()))
+	ops = slices.Concat(ops, hashes, newDefinitions.writes)
+	ops = append(ops, clientv3.OpGet(keys.Definition(d.Group, ""), clientv3.WithPrefix(), clientv3.WithKeysOnly()))
 	// The check for conflicts holds only if no group has changed since.
 	noneChanged := clientv3.Compare(clientv3.ModRevision(keys.Specs), "<", c.Loaded+1).WithPrefix()
-	reply, err := keys.Commit(ctx, w.Store, slices.Concat(conditions, newParts.conditions, []clientv3.Cmp{noneChanged}), ops...)
+	reply, err := keys.Commit(ctx, w.Store, slices.Concat(conditions, newDefinitions.conditions, []clientv3.Cmp{noneChanged}), ops...)
 	if err != nil {
 		return d.Revision, false, fmt.Errorf("cannot store group %s: %w", d.Group, err)
 	} else if !reply.Succeeded {
@@ -71,8 +71,8 @@ func (w Writer) Set(ctx context.Context, c *Catalog, d Draft, author string, con
 	if d.Text != nil {
 		c.store.values[keys.Document(d.Group, d.Digest)] = d.Text
 	}
-	allParts := reply.Responses[len(ops)-1].GetResponseRange().Kvs
-	_ = w.sweepParts(ctx, c, d.Group, kept, allParts) // the next revision tries again
+	allDefinitions := reply.Responses[len(ops)-1].GetResponseRange().Kvs
+	_ = w.sweepDefinitions(ctx, c, d.Group, kept, allDefinitions) // the next revision tries again
 	return d.Revision, true, nil
 }
 

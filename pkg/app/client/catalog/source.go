@@ -137,7 +137,7 @@ func (c *Catalog) readPipedCompose(ctx context.Context, request project.LoadRequ
 
 func (c *Catalog) readCompose(ctx context.Context, request project.LoadRequest, s source) (Draft, project.Options, error) {
 	name := request.Group
-	p := c.parts(name)
+	p := c.definitions(name)
 	if err := p.prepare(ctx); err != nil {
 		return Draft{}, project.Options{}, err
 	}
@@ -203,7 +203,7 @@ func (c *Catalog) composeFiles(ctx context.Context, d Draft) (text []byte, err e
 	if err != nil {
 		return nil, err
 	}
-	packed, err := c.parts(d.Group).read(ctx, m.Source)
+	packed, err := c.definitions(d.Group).read(ctx, m.Source)
 	if err == nil {
 		text, err = project.Unpack(packed)
 	}

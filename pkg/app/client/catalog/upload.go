@@ -12,7 +12,7 @@ import (
 
 // uploadImages gives the built images and the large files that Read has found to the replicas.
 func (w Writer) uploadImages(ctx context.Context, c *Catalog, d Draft) error {
-	p := c.parts(d.Group)
+	p := c.definitions(d.Group)
 	if len(p.blobs) == 0 {
 		return nil
 	}

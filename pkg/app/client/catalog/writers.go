@@ -30,14 +30,14 @@ func (p Project) placements() (all []project.Placement) {
 
 // AddWriters makes some possible writers inherit the backups in all revisions that the Catalog reads from now on.
 func (c *Catalog) AddWriters(group string, names ...string) {
-	p := c.parts(group)
+	p := c.definitions(group)
 	p.writers = append(p.writers, names...)
 }
 
 // NoteStored is AddWriters for what the nodes have found. Coverage then also has that.
 func (c *Catalog) NoteStored(p Project, found []project.Stored) {
 	found = slices.DeleteFunc(slices.Clone(found), func(d project.Stored) bool { return d.Leftover })
-	c.parts(p.Draft.Group).found = found
+	c.definitions(p.Draft.Group).found = found
 	for _, name := range c.PossibleWriters(p) {
 		if slices.ContainsFunc(found, func(d project.Stored) bool { return d.Kind == project.Undeclared && slices.Contains(d.Services, name) }) {
 			c.AddWriters(p.Draft.Group, name)
@@ -45,18 +45,18 @@ func (c *Catalog) NoteStored(p Project, found []project.Stored) {
 	}
 }
 
-// lendHomes says on which node the writers have their data. Place decides all homes anew, so no revision gets these.
-func (c *Catalog) lendHomes(p Project) {
+// lendDataNodes says on which node the writers have their data. Place decides all data nodes anew, so no revision gets these.
+func (c *Catalog) lendDataNodes(p Project) {
 	for i, s := range p.Services {
-		if e := &p.Manifest.Services[i]; e.Home == (project.Home{}) && slices.Contains(p.writers, s.Name) {
-			e.Home = c.SoleHome(p.Draft.Selector, p.placements())
+		if e := &p.Manifest.Services[i]; e.DataNode == (project.DataNode{}) && slices.Contains(p.writers, s.Name) {
+			e.DataNode = c.SoleDataNode(p.Draft.Selector, p.placements())
 		}
 	}
 }
 
 // SoleNodeOf returns the node that runs all services of a project, or "".
 func (c *Catalog) SoleNodeOf(p Project) string {
-	return c.SoleHome(p.Draft.Selector, p.placements()).Node
+	return c.SoleDataNode(p.Draft.Selector, p.placements()).Node
 }
 
 // WithWriter returns the project as it would be if a service had written to an undeclared mount.

@@ -27,7 +27,7 @@ func (r *Reader) withBackups(ctx context.Context, d catalog.Draft, names []strin
 		return p, nil, err
 	}
 	selection := plan.BackupSelection{Named: names, WithBackups: p.WithBackups(), HasDestination: r.Catalog.Backups != nil, Loss: r.lossOf(p)}
-	selection.HasLostNode = slices.ContainsFunc(p.Manifest.Services, func(e project.Entry) bool { return r.Catalog.IsLost(e.Home) })
+	selection.HasLostNode = slices.ContainsFunc(p.Manifest.Services, func(e project.Entry) bool { return r.Catalog.IsLost(e.DataNode) })
 	names, err = selection.Services(r.Catalog.Words)
 	return p, names, err
 }
@@ -35,7 +35,7 @@ func (r *Reader) withBackups(ctx context.Context, d catalog.Draft, names []strin
 func (r *Reader) lossOf(p catalog.Project) plan.Loss {
 	loss := plan.Loss{Application: p.Draft.Group, IsOnOneNode: p.Draft.OnlyNode() != ""}
 	for _, e := range p.Manifest.Services {
-		if p.HasData(e.Name) && r.Catalog.IsLost(e.Home) {
+		if p.HasData(e.Name) && r.Catalog.IsLost(e.DataNode) {
 			loss.Services = append(loss.Services, e.Name)
 		}
 	}
@@ -202,7 +202,7 @@ func (r *Reader) Snapshots(ctx context.Context, d catalog.Draft, names []string)
 // readerOf returns a node that may know the password of a service's backups: its own, or else a replica.
 func (r *Reader) readerOf(e project.Entry) string {
 	replicas := slices.DeleteFunc(slices.Sorted(maps.Keys(r.Catalog.Nodes)), func(name string) bool { return !r.Catalog.Nodes[name].Replica })
-	for _, name := range append([]string{e.Home.Node}, replicas...) {
+	for _, name := range append([]string{e.DataNode.Node}, replicas...) {
 		if r.Catalog.RequireUpdated(name) == nil {
 			return name
 		}

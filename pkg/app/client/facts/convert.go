@@ -24,11 +24,11 @@ func (r *Reader) wantConversion(ctx context.Context, c *Change, d catalog.Draft)
 	}
 	conversion := plan.Conversion{HasData: now.Index(name) >= 0 && next.Index(name) >= 0 && now.HasData(name), IsDeployer: r.Catalog.IsDeployer()}
 	var wanted project.Service
-	var home project.Home
+	var dataNode project.DataNode
 	if conversion.HasData {
-		wanted, home = next.Services[next.Index(name)], now.Entry(name).Home
+		wanted, dataNode = next.Services[next.Index(name)], now.Entry(name).DataNode
 		conversion.KeepsImage = now.Services[now.Index(name)].ImageDigest() == wanted.ImageDigest()
-		conversion.Node = home.Node
+		conversion.Node = dataNode.Node
 	}
 	if err := conversion.Check(c.Intent); err != nil {
 		return err
@@ -40,7 +40,7 @@ func (r *Reader) wantConversion(ctx context.Context, c *Change, d catalog.Draft)
 	if _, err := r.Catalog.Stopping(ctx, c.Intent.Application, nil); err != nil {
 		return err
 	}
-	if err := r.Catalog.RequireUpdated(home.Node); err != nil {
+	if err := r.Catalog.RequireUpdated(dataNode.Node); err != nil {
 		return err
 	}
 	d.Note = "upgrade the database of " + name
@@ -51,5 +51,5 @@ func (r *Reader) wantConversion(ctx context.Context, c *Change, d catalog.Draft)
 	if err := r.WantDraft(ctx, c, d); err != nil {
 		return err
 	}
-	return conversion.CheckStays(c.Intent, home, records.HomeIn(c.Project.Draft.Revision, name))
+	return conversion.CheckStays(c.Intent, dataNode, records.DataNodeIn(c.Project.Draft.Revision, name))
 }

@@ -74,7 +74,7 @@ func (r *restoration) checkImages(ctx context.Context, sources []source) error {
 		earlier, isKnown := oldest.recorded(from.service)
 		for _, e := range oldest.written.Manifest.Services {
 			if e.Name == from.service && !isKnown {
-				earlier, _ = r.Catalog.Service(ctx, r.group, e.Part) // it may have left the history
+				earlier, _ = r.Catalog.Service(ctx, r.group, e.DefinitionID) // it may have left the history
 			}
 		}
 		if err := (plan.OldestSnapshot{ID: oldest.ID, Service: oldest.service}).CheckImage(earlier, own); err != nil {
@@ -97,9 +97,9 @@ func (r *restoration) checkTargets(then rewind.Services) error {
 	return nil
 }
 
-// sourceOr returns the part with some Compose files if the store still has it, and else the part with the project's present files.
+// sourceOr returns the ID of some Compose files if the store still has them, and else the ID of the project's present files.
 func (r *restoration) sourceOr(ctx context.Context, id string) string {
-	if !r.Catalog.HasPart(ctx, r.group, id) {
+	if !r.Catalog.HasDefinition(ctx, r.group, id) {
 		return r.project.Manifest.Source
 	}
 	return id
@@ -109,7 +109,7 @@ func (r *restoration) sourceOr(ctx context.Context, id string) string {
 // store may have the others. A definition that cannot be had stays as it is now.
 func (r *restoration) servicesThen(ctx context.Context, sources []source, takesOnlyCode bool) (then rewind.Services) {
 	for _, e := range sources[0].written.Manifest.Services {
-		s, _ := r.Catalog.Service(ctx, r.group, e.Part) // it may have left the history
+		s, _ := r.Catalog.Service(ctx, r.group, e.DefinitionID) // it may have left the history
 		for _, from := range sources {
 			recorded, exists := from.recorded(e.Name)
 			isOwn := from.service == e.Name
@@ -208,7 +208,7 @@ func (r *restoration) rewind(ctx context.Context, then rewind.Services, downgrad
 	}
 	p.Manifest.Services, p.Services = nil, nil
 	for _, s := range merged {
-		if s.Entry.Part == "" {
+		if s.Entry.DefinitionID == "" {
 			s.Entry, err = r.Catalog.AddService(ctx, r.group, s.Service, s.Entry.Placement)
 			if err != nil {
 				return err

@@ -36,7 +36,7 @@ func TestARestoreWithPullKeepsTheImageOfTheFile(t *testing.T) {
 	db := func(digest string) project.Service {
 		return project.Service{Name: "db", Images: []project.Image{{Name: "db:1", Pinned: "db:1@sha256:" + digest}}}
 	}
-	manifest := project.Manifest{Services: []project.Entry{{Placement: project.Placement{Name: "db"}, Part: "part"}}}
+	manifest := project.Manifest{Services: []project.Entry{{Placement: project.Placement{Name: "db"}, DefinitionID: "part"}}}
 	written := &transfer.Definition{Revision: 3, Manifest: manifest, Services: []project.Service{db("dropped")}}
 	from := source{Snapshot: transfer.Snapshot{Group: "shop"}, service: "db", isForeign: true, written: written}
 	r := restoration{

@@ -32,7 +32,7 @@ func (s Succession) Groups() []string {
 			return r.Digest == "" || !r.Selector.Matches(records.WithFacts(s.Lost).Labels)
 		}
 		return !slices.ContainsFunc(r.Services, func(p project.Placement) bool {
-			return s.isLost(p.Home) || runsOn(r, p, s.Lost) || s.wasBrought(name) && runsOn(r, p, s.Successor)
+			return s.isLost(p.DataNode) || runsOn(r, p, s.Lost) || s.wasBrought(name) && runsOn(r, p, s.Successor)
 		})
 	})
 }
@@ -42,7 +42,7 @@ func (s Succession) wasBrought(name string) bool {
 	stable := s.Catalog.Rollouts[name].Stable
 	previous, _ := s.Catalog.Groups[name].Find(stable.Number - 1) // the first revision has none
 	return slices.ContainsFunc([]rollout.Revision{stable, previous}, func(r rollout.Revision) bool {
-		return slices.ContainsFunc(r.Services, func(p project.Placement) bool { return s.isLost(p.Home) || runsOn(r, p, s.Lost) })
+		return slices.ContainsFunc(r.Services, func(p project.Placement) bool { return s.isLost(p.DataNode) || runsOn(r, p, s.Lost) })
 	})
 }
 
@@ -52,10 +52,10 @@ func runsOn(r rollout.Revision, p project.Placement, n registry.Node) bool {
 }
 
 // isLost also holds while the lost node's lease has not ended, and never for a successor of the same name.
-func (s Succession) isLost(home project.Home) bool {
-	present, exists := s.Catalog.Nodes[home.Node]
-	isOfSuccessor := exists && present.ID != s.Lost.ID && s.Catalog.HomeAt(home.Node) == home
-	return home.Node == s.Lost.Name && !isOfSuccessor
+func (s Succession) isLost(dataNode project.DataNode) bool {
+	present, exists := s.Catalog.Nodes[dataNode.Node]
+	isOfSuccessor := exists && present.ID != s.Lost.ID && s.Catalog.DataNodeNamed(dataNode.Node) == dataNode
+	return dataNode.Node == s.Lost.Name && !isOfSuccessor
 }
 
 // Stranded describes an application of Groups.
@@ -114,7 +114,7 @@ func (s Succession) standing(name string) []rollout.Revision {
 	})
 }
 
-// writtenFiles is for a service whose only data can be in the project's files. Such a service has no home.
+// writtenFiles is for a service whose only data can be in the project's files. Such a service has no data node.
 func (s Succession) writtenFiles(ctx context.Context, p catalog.Project, service project.Service) (w plan.WrittenFiles, err error) {
 	if len(service.Data) > 0 {
 		return w, nil
@@ -154,17 +154,17 @@ func (s Succession) survivorsFor(r rollout.Revision, p project.Placement) []stri
 func (s Succession) describe(p catalog.Project, service project.Service) plan.StrandedService {
 	r, placement := p.Draft.Revision, p.Entry(service.Name).Placement
 	others := s.survivorsFor(r, placement)
-	hasOneHome := len(service.Data) > 0 && !service.PerNode
+	hasOneDataNode := len(service.Data) > 0 && !service.PerNode
 	ranThere := runsOn(r, placement, s.Lost)
 	one := plan.StrandedService{
-		Member: service.Member(p.Draft.Group), IsLost: hasOneHome && s.isLost(placement.Home),
+		Member: service.Member(p.Draft.Group), IsLost: hasOneDataNode && s.isLost(placement.DataNode),
 		HasNoNode:  ranThere && len(others) == 0 && !runsOn(r, placement, s.Successor),
 		WasPerNode: ranThere && len(service.Data) > 0 && service.PerNode && p.Draft.Group != project.ProxyGroup, // which orders new certificates
 	}
 	if b := service.Tasks().Backup; b != nil && b.IsInDirectory() {
 		one.Directory = project.Redact(b.Repository, service.Hidden)
 	}
-	one.HasSurvived = hasOneHome && !one.IsLost
+	one.HasSurvived = hasOneDataNode && !one.IsLost
 	if one.WasPerNode && len(others) == 0 {
 		one.Unsaved = service.Data
 	}

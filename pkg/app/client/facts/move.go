@@ -20,14 +20,14 @@ func (r *Reader) wantMove(ctx context.Context, c *Change) error {
 	if err != nil {
 		return err
 	}
-	homes, err := r.homesOfData(ctx, p)
+	dataNodes, err := r.findDataNodes(ctx, p)
 	if err != nil {
 		return err
 	}
 	for _, s := range p.Services {
 		isOnOneNode := len(r.Catalog.NodesFor(p.Draft.Selector, p.Entry(s.Name).Placement)) < 2
 		goesAlong := len(s.Data) == 0 && p.Draft.OnlyNode() != "" // such a project moves as a whole
-		if homes.has(s.Name) && isOnOneNode && (len(c.Intent.Services) == 0 || goesAlong) {
+		if dataNodes.has(s.Name) && isOnOneNode && (len(c.Intent.Services) == 0 || goesAlong) {
 			names = append(names, s.Name)
 		}
 	}
@@ -46,12 +46,12 @@ func (r *Reader) wantMove(ctx context.Context, c *Change) error {
 	if err != nil {
 		return err
 	}
-	from, err := r.ownerOf(p, homes, names, to)
+	from, err := r.ownerOf(p, dataNodes, names, to)
 	if err != nil {
 		return err
 	}
-	c.Moving = slices.DeleteFunc(names, func(name string) bool { return homes.has(name) && homes[name] != from })
-	withData := slices.DeleteFunc(slices.Clone(c.Moving), func(name string) bool { return !homes.has(name) })
+	c.Moving = slices.DeleteFunc(names, func(name string) bool { return dataNodes.has(name) && dataNodes[name] != from })
+	withData := slices.DeleteFunc(slices.Clone(c.Moving), func(name string) bool { return !dataNodes.has(name) })
 	for _, s := range p.Only(withData) {
 		c.Arrivals = append(c.Arrivals, plan.Arrival{Service: s.Name, Node: from.Node})
 		if b := s.Tasks().Backup; b != nil && b.IsInDirectory() {
@@ -78,20 +78,20 @@ func (r *Reader) noteDisks(c *Change, services []string, from string) {
 	c.Notes = append(c.Notes, plan.NotesOnDisks(name, moving, to, r.Catalog.Places[to])...)
 }
 
-// dataHomes has a key for each service with data. Its value is zero if the service has no single home.
-type dataHomes map[string]project.Home
+// dataNodesByService has a key for each service with data. Its value is zero if the service has no single data node.
+type dataNodesByService map[string]project.DataNode
 
-func (h dataHomes) has(service string) bool {
+func (h dataNodesByService) has(service string) bool {
 	_, has := h[service]
 	return has
 }
 
-// homesOfData also asks the nodes which services have written to an undeclared mount. See project.Service.UndeclaredMounts.
-func (r *Reader) homesOfData(ctx context.Context, p catalog.Project) (dataHomes, error) {
-	homes, stored := dataHomes{}, map[string][]project.Stored{}
+// findDataNodes also asks the nodes which services have written to an undeclared mount. See project.Service.UndeclaredMounts.
+func (r *Reader) findDataNodes(ctx context.Context, p catalog.Project) (dataNodesByService, error) {
+	dataNodes, stored := dataNodesByService{}, map[string][]project.Stored{}
 	for _, s := range p.Services {
 		if len(s.Data) > 0 {
-			homes[s.Name] = p.Entry(s.Name).Home
+			dataNodes[s.Name] = p.Entry(s.Name).DataNode
 			continue
 		}
 		nodes := r.Catalog.NodesFor(p.Draft.Selector, p.Entry(s.Name).Placement)
@@ -110,20 +110,20 @@ func (r *Reader) homesOfData(ctx context.Context, p catalog.Project) (dataHomes,
 			return d.Kind == project.Undeclared && !d.Leftover && slices.Contains(d.Services, s.Name)
 		}
 		if slices.ContainsFunc(stored[node], isItsData) {
-			homes[s.Name] = r.Catalog.HomeAt(node)
+			dataNodes[s.Name] = r.Catalog.DataNodeNamed(node)
 		}
 	}
-	return homes, nil
+	return dataNodes, nil
 }
 
 // ownerOf returns the node that has the data of some services.
-func (r *Reader) ownerOf(p catalog.Project, homes dataHomes, names []string, to string) (from project.Home, err error) {
+func (r *Reader) ownerOf(p catalog.Project, dataNodes dataNodesByService, names []string, to string) (from project.DataNode, err error) {
 	departure := plan.Departure{To: to, HasBackups: len(p.WithBackups()) > 0, Loss: r.lossOf(p)}
 	for _, name := range names {
 		e := p.Entry(name)
 		departure.Services = append(departure.Services, plan.Departing{
-			Name: name, Home: homes[name], HasData: homes.has(name), IsOnSeveralNodes: len(r.Catalog.NodesFor(p.Draft.Selector, e.Placement)) > 1,
-			IsThere: homes[name] == r.Catalog.HomeAt(to), IsLost: r.Catalog.IsLost(homes[name]),
+			Name: name, DataNode: dataNodes[name], HasData: dataNodes.has(name), IsOnSeveralNodes: len(r.Catalog.NodesFor(p.Draft.Selector, e.Placement)) > 1,
+			IsThere: dataNodes[name] == r.Catalog.DataNodeNamed(to), IsLost: r.Catalog.IsLost(dataNodes[name]),
 		})
 	}
 	from, err = departure.Source(r.Catalog.Words)

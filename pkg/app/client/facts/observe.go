@@ -90,8 +90,8 @@ func (r *Reader) ReadStates(ctx context.Context, c *Change) (err error) {
 	c.IsInTransaction = c.Rolling.Number != 0 && r.Catalog.Rollouts[name].IsTransaction
 	c.Lost = nil
 	for _, s := range slices.Concat(c.Now.Revision.Services, c.Removed.Revision.Services) {
-		if r.Catalog.IsLost(s.Home) {
-			c.Lost = append(c.Lost, s.Home.Node)
+		if r.Catalog.IsLost(s.DataNode) {
+			c.Lost = append(c.Lost, s.DataNode.Node)
 		}
 	}
 	r.readProxy(c)

@@ -19,7 +19,7 @@ import (
 // owner names the application whose snapshots are restored.
 func (r *restoration) owner() string { return cmp.Or(r.From, r.group) }
 
-// saved returns that application, with the nodes that read its repositories as its homes.
+// saved returns that application, with the nodes that read its repositories as its data nodes.
 func (r *restoration) saved() catalog.Project {
 	if r.From != "" {
 		return r.origin
@@ -133,15 +133,15 @@ func (r *restoration) checkApart(ctx context.Context) error {
 func (r *restoration) chooseReaders() error {
 	var strangers []string
 	for _, e := range r.project.Entries(r.restored) {
-		node, at := e.Home.Node, r.origin.Index(e.Name)
+		node, at := e.DataNode.Node, r.origin.Index(e.Name)
 		theirs := &r.origin.Manifest.Services[at]
-		if theirs.Home.Node != node && !r.Catalog.Nodes[node].Replica && !slices.Contains(strangers, node) {
+		if theirs.DataNode.Node != node && !r.Catalog.Nodes[node].Replica && !slices.Contains(strangers, node) {
 			strangers = append(strangers, node)
 		}
 		if !r.origin.Services[at].Tasks().Backup.IsInDirectory() {
 			node = r.readerOf(*theirs)
 		}
-		theirs.Home.Node = node
+		theirs.DataNode.Node = node
 	}
 	if len(strangers) > 0 {
 		r.warnf("%s: the password of the backups of %s goes to %s for the download, so whoever controls that node can read them all", r.group, r.From, strings.Join(strangers, ", "))

@@ -34,7 +34,7 @@ type restoration struct {
 	isWhole  bool
 	known    rewind.Known
 	skips    []string // the migrations that do not run
-	// origin is the application of the option From. Its homes are the nodes that read its repositories. See origin.go.
+	// origin is the application of the option From. Its data nodes are the nodes that read its repositories. See origin.go.
 	origin catalog.Project
 	// copyOf is the application that this one becomes a copy of, if any.
 	copyOf string
@@ -234,7 +234,7 @@ func (r *restoration) complete(ctx context.Context, origin string, sources ...so
 	return err
 }
 
-// chooseNodes gives the services their homes, so that each repository is read where it will be used.
+// chooseNodes gives the services their data nodes, so that each repository is read where it will be used.
 func (r *restoration) chooseNodes(ctx context.Context) error {
 	if r.to != "" {
 		if err := r.moveTo(r.to); err != nil {
@@ -242,7 +242,7 @@ func (r *restoration) chooseNodes(ctx context.Context) error {
 		}
 	}
 	for _, e := range r.project.Entries(r.restored) {
-		if err := r.choice().CheckHome(e, r.Catalog.IsLost(e.Home)); err != nil {
+		if err := r.choice().CheckDataNode(e, r.Catalog.IsLost(e.DataNode)); err != nil {
 			return err
 		}
 	}
@@ -272,8 +272,8 @@ func (r *restoration) moveTo(node string) (err error) {
 		}
 		for _, s := range p.Services {
 			nodes := r.Catalog.NodesFor(p.Draft.Selector, p.Entry(s.Name).Placement)
-			isStranded := len(s.Data) == 0 && !slices.ContainsFunc(nodes, func(name string) bool { return !r.Catalog.IsLost(r.Catalog.HomeAt(name)) })
-			isGivenUp := slices.Contains(r.overrides().EmptyVolumes, s.Name) && r.Catalog.IsLost(p.Entry(s.Name).Home) && len(nodes) == 0
+			isStranded := len(s.Data) == 0 && !slices.ContainsFunc(nodes, func(name string) bool { return !r.Catalog.IsLost(r.Catalog.DataNodeNamed(name)) })
+			isGivenUp := slices.Contains(r.overrides().EmptyVolumes, s.Name) && r.Catalog.IsLost(p.Entry(s.Name).DataNode) && len(nodes) == 0
 			isTied := slices.ContainsFunc(p.Only(names), func(moved project.Service) bool {
 				return s.Beside[moved.Name] != "" || moved.Beside[s.Name] != "" && !slices.Contains(nodes, node)
 			})
@@ -283,7 +283,7 @@ func (r *restoration) moveTo(node string) (err error) {
 		}
 	}
 	for _, name := range r.restorable() {
-		if slices.Contains(names, name) && r.Catalog.IsLost(p.Entry(name).Home) && !slices.Contains(slices.Concat(r.restored, r.overrides().EmptyVolumes), name) {
+		if slices.Contains(names, name) && r.Catalog.IsLost(p.Entry(name).DataNode) && !slices.Contains(slices.Concat(r.restored, r.overrides().EmptyVolumes), name) {
 			r.restored = append(r.restored, name)
 		}
 	}

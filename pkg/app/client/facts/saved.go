@@ -77,7 +77,7 @@ func (r *restoration) describeOutdated(ctx context.Context, g *plan.GroupRecover
 		one := source{Snapshot: from.Snapshot, service: from.Service}
 		if from.IsOutdated && slices.Contains(from.Paths, transfer.DefinitionPath) {
 			var err error
-			node := r.node(cmp.Or(from.From, r.group), r.project.Entry(from.Service).Home.Node)
+			node := r.node(cmp.Or(from.From, r.group), r.project.Entry(from.Service).DataNode.Node)
 			one.written, err = node.Definition(ctx, r.project.Services[r.project.Index(from.Service)], from.ID)
 			if err != nil {
 				r.Warn(fmt.Sprintf("%s: cannot read which definitions have written the snapshot %.8s, so all migrations run: %v", r.group, from.ID, err))
@@ -94,10 +94,10 @@ func (r *restoration) skipPastMigrations(g *plan.GroupRecovery, sources []source
 		hasRun := !g.Migrates
 		for i, from := range sources {
 			old, isRecorded := from.recorded(s.Name)
-			hasSamePart := from.written != nil && slices.ContainsFunc(from.written.Manifest.Services, func(e project.Entry) bool {
-				return e.Part == r.project.Entry(s.Name).Part // also if it ran on another node, so that the snapshot lacks its definition
+			hasSameDefinition := from.written != nil && slices.ContainsFunc(from.written.Manifest.Services, func(e project.Entry) bool {
+				return e.DefinitionID == r.project.Entry(s.Name).DefinitionID // also if it ran on another node, so that the snapshot lacks its definition
 			})
-			if g.Sources[i].IsOutdated && !hasSamePart && (!isRecorded || !old.HasSameCode(s)) {
+			if g.Sources[i].IsOutdated && !hasSameDefinition && (!isRecorded || !old.HasSameCode(s)) {
 				hasRun = false
 			}
 		}

@@ -202,7 +202,7 @@ func (r *restoration) listSnapshots(ctx context.Context) (map[string][]transfer.
 	var failure, lack error
 	var others []string
 	for _, e := range r.saved().Entries(r.restored) {
-		all, err := r.listAll(ctx, r.saved(), e.Name, e.Home.Node)
+		all, err := r.listAll(ctx, r.saved(), e.Name, e.DataNode.Node)
 		found := ofService(r.saved(), e.Name, all)
 		err = cmp.Or(r.checkDirectory(ctx, e, found, err), err)
 		owner := transfer.Owner{Group: r.owner(), Service: e.Name}
@@ -263,7 +263,7 @@ func (r *restoration) checkDirectory(ctx context.Context, e project.Entry, found
 		return err
 	}
 	repository, made := plan.Repository{Service: e.Name, Snapshots: found}, plan.LastSnapshot{Node: last.Node, Time: last.Snapshot, When: runs.Format(last.Snapshot)}
-	if refusal := repository.CheckCurrent(e.Home.Node, made); refusal != nil {
+	if refusal := repository.CheckCurrent(e.DataNode.Node, made); refusal != nil {
 		return errors.Join(failure, refusal)
 	}
 	return nil
@@ -272,7 +272,7 @@ func (r *restoration) checkDirectory(ctx context.Context, e project.Entry, found
 // describe goes by the group's history for a snapshot of release 0.5.0, which has no definition.
 func (r *restoration) describe(ctx context.Context, from source) (*transfer.Definition, error) {
 	if slices.Contains(from.Paths, transfer.DefinitionPath) {
-		node := r.saved().Entry(from.service).Home.Node
+		node := r.saved().Entry(from.service).DataNode.Node
 		definition, err := r.node(r.owner(), node).Definition(ctx, r.saved().Services[r.saved().Index(from.service)], from.ID)
 		if err != nil && !r.DataOnly {
 			return nil, fmt.Errorf("cannot read the definitions in the snapshot %.8s, which --data-only does without: %w", from.ID, err)

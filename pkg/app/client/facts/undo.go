@@ -93,7 +93,7 @@ func (r *restoration) wantUndo(ctx context.Context) (err error) {
 		return err
 	}
 	for _, name := range r.restored {
-		if before, now := records.HomeIn(displaced, name), records.HomeIn(restore, name); before != now {
+		if before, now := records.DataNodeIn(displaced, name), records.DataNodeIn(restore, name); before != now {
 			r.notef("service %s returns to %s; what it has written since the restore stays on %s", name, before.Node, now.Node)
 		}
 	}
@@ -127,11 +127,11 @@ func (r *restoration) recallConfinement(ctx context.Context, restore, displaced 
 
 // recall stages nothing for a service that was restored on another node: its earlier node still has the data in place.
 func (r *restoration) recall(ctx context.Context, name string, restore, displaced rollout.Revision) error {
-	before, after := r.Catalog.HomeOrSole(displaced, name), r.Catalog.HomeOrSole(restore, name)
-	wasBack := slices.ContainsFunc(r.after(restore.Number), func(later rollout.Revision) bool { return r.Catalog.HomeOrSole(later, name) == before })
+	before, after := r.Catalog.DataNodeOrSole(displaced, name), r.Catalog.DataNodeOrSole(restore, name)
+	wasBack := slices.ContainsFunc(r.after(restore.Number), func(later rollout.Revision) bool { return r.Catalog.DataNodeOrSole(later, name) == before })
 	recall := plan.Recall{
 		Application: r.group, Service: name, Restore: restore.Number,
-		Before: before, After: after, Now: r.Catalog.HomeOrSole(r.Catalog.InEffect(r.group), name),
+		Before: before, After: after, Now: r.Catalog.DataNodeOrSole(r.Catalog.InEffect(r.group), name),
 		IsLost: r.Catalog.IsLost(before), WasBack: wasBack, IsRemoved: r.project.Index(name) < 0,
 	}
 	if err := recall.Check(r.Catalog.Words); err != nil {
@@ -147,8 +147,8 @@ func (r *restoration) recall(ctx context.Context, name string, restore, displace
 // needingData lists the services that need their data where it was before the restore.
 func (r *restoration) needingData(displaced rollout.Revision) (names []string) {
 	for _, s := range r.project.Services {
-		home := records.HomeIn(r.Catalog.InEffect(r.group), s.Name)
-		hasMoved := home != project.Home{} && home != records.HomeIn(displaced, s.Name)
+		dataNode := records.DataNodeIn(r.Catalog.InEffect(r.group), s.Name)
+		hasMoved := dataNode != project.DataNode{} && dataNode != records.DataNodeIn(displaced, s.Name)
 		if len(s.Data) > 0 && !hasMoved && !slices.Contains(r.overrides().EmptyVolumes, s.Name) {
 			names = append(names, s.Name)
 		}
@@ -166,8 +166,8 @@ func (r *restoration) moveBack(displaced rollout.Revision) error {
 		}
 		r.project.Manifest.Services[at].Constraints = old.Constraints
 		hasChoice := len(r.Catalog.NodesFor(displaced.Selector, project.Placement{Constraints: old.Constraints})) > 1
-		if hasChoice && r.project.HasData(old.Name) && old.Home != records.HomeIn(r.Catalog.InEffect(r.group), old.Name) {
-			if err := r.Catalog.Pin(&r.project, []string{old.Name}, old.Home.Node); err != nil {
+		if hasChoice && r.project.HasData(old.Name) && old.DataNode != records.DataNodeIn(r.Catalog.InEffect(r.group), old.Name) {
+			if err := r.Catalog.Pin(&r.project, []string{old.Name}, old.DataNode.Node); err != nil {
 				return err
 			}
 		}

@@ -230,7 +230,7 @@ func (r *Reader) wantArrivals(ctx context.Context, c *Change, p catalog.Project,
 	if err != nil {
 		return err
 	}
-	if catalog.HaveSameParts(stable, p.Manifest) && c.Intent.Restore.From == "" {
+	if catalog.HaveSameDefinitions(stable, p.Manifest) && c.Intent.Restore.From == "" {
 		for _, e := range stable.Services {
 			p.Draft.Skips = append(p.Draft.Skips, e.Name)
 		}

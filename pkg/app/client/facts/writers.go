@@ -25,7 +25,7 @@ func (r *Reader) findWriters(ctx context.Context, i plan.Intent) {
 	}
 	var nodes []string
 	for _, name := range r.Catalog.PossibleWriters(p) {
-		nodes = append(nodes, r.Catalog.HomeOrSole(r.Catalog.InEffect(i.Application), name).Node)
+		nodes = append(nodes, r.Catalog.DataNodeOrSole(r.Catalog.InEffect(i.Application), name).Node)
 	}
 	var found []project.Stored
 	for _, node := range slices.Compact(slices.Sorted(slices.Values(nodes))) {
@@ -50,7 +50,7 @@ func (r *Reader) findPastWriters(ctx context.Context, d catalog.Draft, names []s
 	}
 	for _, name := range r.Catalog.PossibleWriters(p) {
 		entry := p.Entry(name)
-		entry.Home.Node = cmp.Or(to, entry.Home.Node, r.Catalog.SoleNodeOf(p))
+		entry.DataNode.Node = cmp.Or(to, entry.DataNode.Node, r.Catalog.SoleNodeOf(p))
 		node := r.readerOf(entry)
 		all, err := r.list(ctx, p.WithWriter(name, r.Catalog.Backups), name, node)
 		isWanted := len(names) == 0 || slices.Contains(names, name) // the others may have repositories of their own

@@ -32,15 +32,15 @@ const (
 	Unknown   Health = "unknown"   // the store has no quorum
 )
 
-// A Part is what a node does for the store.
-type Part string
+// A StoreRole is what a node does for the store.
+type StoreRole string
 
-// The parts.
+// The roles.
 const (
-	Voter   Part = "voter"
-	Learner Part = "learner"
-	Watcher Part = "watcher"
-	NoPart  Part = "none" // a replica that is no member yet
+	Voter   StoreRole = "voter"
+	Learner StoreRole = "learner"
+	Watcher StoreRole = "watcher"
+	NoRole  StoreRole = "none" // a replica that is no member yet
 )
 
 // The values of Node.Drain.
@@ -54,7 +54,7 @@ const (
 type Node struct {
 	registry.Entry
 	Health    Health    `json:"health"`
-	Store     Part      `json:"store"`
+	Store     StoreRole `json:"store"`
 	Leader    bool      `json:"leader,omitempty"`
 	Drain     string    `json:"drain,omitempty"`
 	DrainedBy []string  `json:"drainedBy,omitempty"`
@@ -222,17 +222,17 @@ func (f facts) node(e registry.Entry, alarms []string, unreachable map[endpoint]
 		n.LastSeen = f.lastSeen[e.Name]
 	}
 	if e.Replica {
-		n.Store, n.Leader = f.part(e.Node)
+		n.Store, n.Leader = f.storeRole(e.Node)
 	}
 	n.Drain, n.DrainedBy = f.drain(e)
 	return n
 }
 
-func (f facts) part(n registry.Node) (part Part, leads bool) {
+func (f facts) storeRole(n registry.Node) (role StoreRole, leads bool) {
 	m := authority.MemberOf(f.members, n.Name, n.Address)
 	switch {
 	case m == nil:
-		return NoPart, false
+		return NoRole, false
 	case m.IsLearner:
 		return Learner, false
 	}

@@ -12,8 +12,8 @@ import (
 // mount points. See docs/adr/0201-records-of-data.md.
 
 // owedPlace takes the name of a service's place, and the record that the lost node had of the service.
-func owedPlace(s project.Service, name string, known datarecord.Service) datarecord.Place {
-	p := datarecord.Place{Name: project.Redact(name, s.Hidden), State: datarecord.Owed}
+func owedPlace(s project.Service, name string, known datarecord.Service) datarecord.Entry {
+	p := datarecord.Entry{Name: project.Redact(name, s.Hidden), State: datarecord.Owed}
 	if targets := s.TargetsOf(name); len(targets) > 0 {
 		p.Target = project.Redact(targets[0], s.Hidden)
 	}
@@ -34,7 +34,7 @@ func (c Recovery) Debts(r *GroupRecovery, loss string, known datarecord.Group, i
 		if s.PerNode {
 			continue
 		}
-		var places, shared []datarecord.Place
+		var places, shared []datarecord.Entry
 		for _, name := range lostData(s) {
 			p := owedPlace(s, name, known[s.Name])
 			if owner := c.ownerOf(r, s, name); owner != nil && owner != r {
@@ -86,7 +86,7 @@ func (r *GroupRecovery) KeepData(services []string) {
 
 // LostPlaces returns the debt of a service that is restored after the loss of its node. Any restore pays it: the operator
 // has agreed to what the backups lack, and the restore may bring an earlier definition with other mounts.
-func LostPlaces(s project.Service, known datarecord.Service) (places []datarecord.Place) {
+func LostPlaces(s project.Service, known datarecord.Service) (places []datarecord.Entry) {
 	for _, name := range slices.Concat(s.WrittenData(), s.UndeclaredMounts()) {
 		p := owedPlace(s, name, known)
 		p.IsOptional = true
@@ -100,7 +100,7 @@ func LostPlaces(s project.Service, known datarecord.Service) (places []datarecor
 func (c StrandedRecovery) Debts(loss string) datarecord.Group {
 	debts := datarecord.Group{}
 	for _, s := range c.Services {
-		isOwed := slices.Contains(c.Restored, s.Service) || s.HasNoHome && slices.Contains(c.Unagreed, s.Service)
+		isOwed := slices.Contains(c.Restored, s.Service) || s.HasNoDataNode && slices.Contains(c.Unagreed, s.Service)
 		if isOwed && len(s.Places) > 0 {
 			debts[s.Service] = datarecord.Service{Loss: loss, Places: s.Places}
 		}

@@ -19,7 +19,7 @@ func sharedLoss(t *testing.T) *loss {
 
 func TestAPlaceThatAnotherApplicationRestoresIsOwedToo(t *testing.T) {
 	c := sharedLoss(t).plan()
-	want := datarecord.Group{"db": {Loss: "old", Places: []datarecord.Place{{Name: "the volume common", Target: "/data", State: datarecord.Owed}}}}
+	want := datarecord.Group{"db": {Loss: "old", Places: []datarecord.Entry{{Name: "the volume common", Target: "/data", State: datarecord.Owed}}}}
 	all, own := c.Debts(c.Find("a"), "old", nil, false)
 	require.Equal(t, []datarecord.Group{want, want}, []datarecord.Group{all, own})
 	all, own = c.Debts(c.Find("b"), "old", nil, false)
@@ -36,6 +36,6 @@ func TestAnApplicationThatIsGivenUpFillsNoSharedPlace(t *testing.T) {
 
 func TestADebtHasTheDiskOfAPlaceWhoseRecordLacksMoreValues(t *testing.T) {
 	db := service("db", "1").mounting("rows", "/var/lib/postgresql")
-	known := datarecord.Service{Places: []datarecord.Place{{Name: "the volume rows", Target: "/var/lib/[redacted]ql", MountPoint: "/mnt"}}}
+	known := datarecord.Service{Places: []datarecord.Entry{{Name: "the volume rows", Target: "/var/lib/[redacted]ql", MountPoint: "/mnt"}}}
 	require.Equal(t, "/mnt", LostPlaces(db.Service, known)[0].MountPoint)
 }

@@ -44,17 +44,17 @@ func ImagesOf(s State) (all []ServiceChange) {
 // Text is a short form for people, such as "web: shop:1.2 -> shop:1.3, environment.MODE".
 func (c ServiceChange) Text() string {
 	const shown = 3
-	var parts []string
+	var phrases []string
 	others := c.Changes
 	switch {
 	case c.Image == "":
 	case c.FormerImage != "":
-		parts, others = []string{describeMove(c.FormerImage, c.Image)}, without(others, []string{"image"})
+		phrases, others = []string{describeMove(c.FormerImage, c.Image)}, without(others, []string{"image"})
 	case len(others) == 0 || slices.Contains(others, "added"):
-		parts = []string{path.Base(c.Image)}
+		phrases = []string{path.Base(c.Image)}
 	}
-	parts = append(parts, others[:min(len(others), shown)]...)
-	text := c.Service + ": " + strings.Join(parts, ", ")
+	phrases = append(phrases, others[:min(len(others), shown)]...)
+	text := c.Service + ": " + strings.Join(phrases, ", ")
 	if len(others) > shown {
 		text += fmt.Sprintf(" and %d more", len(others)-shown)
 	}

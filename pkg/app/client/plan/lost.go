@@ -32,15 +32,15 @@ type StrandedService struct {
 	HasNoNode bool
 	// WasPerNode says that the lost node had per-node volumes of it. Those count as Unsaved if no other node runs it.
 	WasPerNode bool
-	// HasNoHome says that its lost data is in the project's files, so that only a debt keeps it from starting on another node.
-	HasNoHome bool
+	// HasNoDataNode says that its lost data is in the project's files, so that only a debt keeps it from starting on another node.
+	HasNoDataNode bool
 
 	HasBackups bool
 	LastGood   time.Time // of its last backup; zero if none is on record
 	// Directory is set if that is where its backups are. It may have gone with the node.
 	Directory string
 	Unsaved   []string           // its lost data that no backup has
-	Places    []datarecord.Place // that it is owed if it is restored
+	Places    []datarecord.Entry // that it is owed if it is restored
 }
 
 // WrittenFiles is what is known of the project's files that a service without other data has changed on the lost node.
@@ -62,9 +62,9 @@ func (w WrittenFiles) Of(s StrandedService) StrandedService {
 	switch {
 	case w.IsPaid:
 	case isSaved && (w.IsOwed || len(w.Recorded) > 0 || !w.SeemsPlaced):
-		s.IsLost, s.HasNoHome, s.HasBackups, s.LastGood = true, true, true, w.Saved
+		s.IsLost, s.HasNoDataNode, s.HasBackups, s.LastGood = true, true, true, w.Saved
 	case len(w.Recorded) > 0:
-		s.IsLost, s.HasNoHome, s.Unsaved = true, true, w.Recorded
+		s.IsLost, s.HasNoDataNode, s.Unsaved = true, true, w.Recorded
 	}
 	return s
 }

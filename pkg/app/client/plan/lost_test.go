@@ -82,7 +82,7 @@ func TestServersComeBackBeforeTheirClients(t *testing.T) {
 
 func TestTheRecordsDecideWhetherWrittenFilesAreLost(t *testing.T) {
 	saved, files := time.Unix(1, 0), []string{"./settings.json"}
-	restored := StrandedService{IsLost: true, HasNoHome: true, HasBackups: true, LastGood: saved}
+	restored := StrandedService{IsLost: true, HasNoDataNode: true, HasBackups: true, LastGood: saved}
 	for name, c := range map[string]struct {
 		known WrittenFiles
 		want  StrandedService
@@ -93,7 +93,7 @@ func TestTheRecordsDecideWhetherWrittenFilesAreLost(t *testing.T) {
 		"a node has paid":                {known: WrittenFiles{Saved: saved, Recorded: files, IsPaid: true}},
 		"a later revision has not paid":  {WrittenFiles{Saved: saved, SeemsPlaced: true, IsOwed: true}, restored},
 		"it has moved to the lost node":  {WrittenFiles{Saved: saved, SeemsPlaced: true, Recorded: files}, restored},
-		"only the record knows of files": {WrittenFiles{Recorded: files}, StrandedService{IsLost: true, HasNoHome: true, Unsaved: files}},
+		"only the record knows of files": {WrittenFiles{Recorded: files}, StrandedService{IsLost: true, HasNoDataNode: true, Unsaved: files}},
 	} {
 		require.Equal(t, c.want, c.known.Of(StrandedService{}), name)
 	}

@@ -43,14 +43,14 @@ type LostNode struct {
 
 // A SavedGroup is the revision that a group of a LostCluster had in effect.
 type SavedGroup struct {
-	Name     string
-	Revision rollout.Revision
-	Document []byte
-	Parts    map[string][]byte // packed, by ID, with the group's salt
-	Former   []string          // the names that it had before, newest first
-	CopyOf   string            // see project.Cause
-	Images   []PulledImage
-	Restored map[string]string // the Sources of that Cause
+	Name        string
+	Revision    rollout.Revision
+	Document    []byte
+	Definitions map[string][]byte // packed, by ID, with the group's salt
+	Former      []string          // the names that it had before, newest first
+	CopyOf      string            // see project.Cause
+	Images      []PulledImage
+	Restored    map[string]string // the Sources of that Cause
 }
 
 // A SnapshotList is the content of a repository, or the failure to read it.
@@ -176,7 +176,7 @@ func (l LostCluster) formerNodes() (all []LostNode) {
 			names = append(names, name)
 		}
 		for _, s := range g.Revision.Services {
-			names = append(names, s.Home.Node)
+			names = append(names, s.DataNode.Node)
 		}
 		for _, name := range names {
 			isKnown := slices.ContainsFunc(slices.Concat(l.Nodes, all), func(n LostNode) bool { return n.Name == name })
@@ -201,8 +201,8 @@ func newGroupRecovery(lost LostCluster, g SavedGroup, to Successor) *GroupRecove
 	r.checkImages(to)
 	for _, e := range r.manifest.Services {
 		for _, n := range lost.Nodes {
-			isAway := e.Home.Node != "" && e.Home.Node != n.Name
-			hasRun := e.Home.Node == n.Name || !isAway && r.Selector.Matches(n.facts()) && e.Constraints.Matches(n.facts())
+			isAway := e.DataNode.Node != "" && e.DataNode.Node != n.Name
+			hasRun := e.DataNode.Node == n.Name || !isAway && r.Selector.Matches(n.facts()) && e.Constraints.Matches(n.facts())
 			if hasRun {
 				r.nodes[e.Name] = append(r.nodes[e.Name], n.Name)
 			}
@@ -217,7 +217,7 @@ func (r *GroupRecovery) readServices() (err error) {
 		return err
 	}
 	for _, e := range r.manifest.Services {
-		s, err := project.ParseService(r.Parts[e.Part])
+		s, err := project.ParseService(r.Definitions[e.DefinitionID])
 		if err != nil {
 			return err
 		}

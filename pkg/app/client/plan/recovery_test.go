@@ -51,16 +51,16 @@ func (l *loss) selector(text string) rollout.Selector {
 
 // app adds an application. Each service has the one node of its Nodes.
 func (l *loss) app(name, selector string, services ...Service) *SavedGroup {
-	g := SavedGroup{Name: name, Parts: map[string][]byte{}, Revision: rollout.Revision{Number: 3, Time: deployedAt(), Selector: l.selector(selector)}}
+	g := SavedGroup{Name: name, Definitions: map[string][]byte{}, Revision: rollout.Revision{Number: 3, Time: deployedAt(), Selector: l.selector(selector)}}
 	m := project.Manifest{Compose: project.Format}
 	for _, s := range services {
-		e := project.Entry{Part: s.Name, Placement: project.Placement{Name: s.Name, After: s.After, Home: project.Home{Node: s.Nodes[0]}}}
+		e := project.Entry{DefinitionID: s.Name, Placement: project.Placement{Name: s.Name, After: s.After, DataNode: project.DataNode{Node: s.Nodes[0]}}}
 		if s.Nodes[0] == "n2" && selector == "" {
 			e.Constraints = l.selector("role=db")
 		}
 		plain, err := json.Marshal(s.Service)
 		require.NoError(l.t, err)
-		g.Parts[s.Name], m.Services = project.Pack(plain), append(m.Services, e)
+		g.Definitions[s.Name], m.Services = project.Pack(plain), append(m.Services, e)
 	}
 	g.Document = m.Encode()
 	l.Groups = append(l.Groups, g)

@@ -24,7 +24,7 @@ func (c Recovery) Rows(now time.Time) [][]string {
 }
 
 func (r *GroupRecovery) describeData(now time.Time) string {
-	var parts []string
+	var phrases []string
 	if len(r.Sources) > 0 {
 		var bytes int64
 		for _, from := range r.Sources {
@@ -34,12 +34,12 @@ func (r *GroupRecovery) describeData(now time.Time) string {
 		if bytes > 0 {
 			text += ", " + size.Human(uint64(bytes))
 		}
-		parts = append(parts, text)
+		phrases = append(phrases, text)
 	}
 	if len(r.unsaved) > 0 {
-		parts = append(parts, cmp.Or(r.unknown, "no backup of "+strings.Join(r.unsaved, ", ")))
+		phrases = append(phrases, cmp.Or(r.unknown, "no backup of "+strings.Join(r.unsaved, ", ")))
 	}
-	return cmp.Or(strings.Join(parts, "; "), "none")
+	return cmp.Or(strings.Join(phrases, "; "), "none")
 }
 
 func describeAge(age time.Duration) string {

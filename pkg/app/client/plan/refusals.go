@@ -124,7 +124,7 @@ func (c Conversion) Check(i Intent) error {
 }
 
 // CheckStays refuses a conversion that would also move the database.
-func (c Conversion) CheckStays(i Intent, now, wanted project.Home) error {
+func (c Conversion) CheckStays(i Intent, now, wanted project.DataNode) error {
 	if wanted != now {
 		return fmt.Errorf("--upgrade-database: service %s would leave %s; move it before or after the upgrade", i.Database, now.Node)
 	}

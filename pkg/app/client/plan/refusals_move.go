@@ -28,14 +28,14 @@ type Departure struct {
 
 // A Departing is a service of a Departure.
 type Departing struct {
-	Name string
-	Home project.Home
-	// IsThere says that its Home is the move's target, and IsLost that its Home is down or gone.
+	Name     string
+	DataNode project.DataNode
+	// IsThere says that its DataNode is the move's target, and IsLost that its DataNode is down or gone.
 	HasData, IsOnSeveralNodes, IsThere, IsLost bool
 }
 
 // Source returns the one node that has the data to move.
-func (d Departure) Source(words advice.Words) (from project.Home, err error) {
+func (d Departure) Source(words advice.Words) (from project.DataNode, err error) {
 	hasData, isLost := false, false
 	for _, s := range d.Services {
 		hasData = hasData || s.HasData
@@ -43,16 +43,16 @@ func (d Departure) Source(words advice.Words) (from project.Home, err error) {
 		case !s.HasData && s.IsOnSeveralNodes:
 			return from, fmt.Errorf("service %s runs on several nodes, and cannot be moved; give it the constraints of the service whose data it mounts, or 'x-corebox: {volumes: per-node}' to leave it behind", s.Name)
 		case !s.HasData, s.IsThere:
-		case from != project.Home{} && from != s.Home:
-			return from, fmt.Errorf("the services have data on %s and on %s; move them one after the other", from.Node, s.Home.Node)
+		case from != project.DataNode{} && from != s.DataNode:
+			return from, fmt.Errorf("the services have data on %s and on %s; move them one after the other", from.Node, s.DataNode.Node)
 		default:
-			from, isLost = s.Home, s.IsLost
+			from, isLost = s.DataNode, s.IsLost
 		}
 	}
 	switch first := d.Services[0].Name; {
 	case !hasData:
 		return from, fmt.Errorf("service %s has no data; change its constraints to move it", first)
-	case from == project.Home{}:
+	case from == project.DataNode{}:
 		return from, fmt.Errorf("service %s is on %s already", first, d.To)
 	case isLost && !d.HasBackups:
 		return from, fmt.Errorf("the data is on %s, which is down or gone, and has no backup; %s", from.Node, d.Loss.advise(words, d.To))
@@ -113,10 +113,10 @@ func (h OldHost) CheckArchitecture(node, architecture string) error {
 // NodeOfArrivals returns the one node that gets the data of the services which move in.
 func NodeOfArrivals(arriving []project.Entry) (node string, err error) {
 	for _, e := range arriving {
-		if e.Home.Node == "" || node != "" && e.Home.Node != node {
+		if e.DataNode.Node == "" || node != "" && e.DataNode.Node != node {
 			return "", fmt.Errorf("service %s would not have its data on one node with the others; move in to one node, and place the services afterwards", e.Name)
 		}
-		node = e.Home.Node
+		node = e.DataNode.Node
 	}
 	return node, nil
 }

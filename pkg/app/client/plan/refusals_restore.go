@@ -61,10 +61,10 @@ func (r RestoreChoice) CheckOptions(isDeployed bool) error {
 	return nil
 }
 
-// CheckHome refuses to restore a service on a node that is down or gone.
-func (r RestoreChoice) CheckHome(e project.Entry, isLost bool) error {
+// CheckDataNode refuses to restore a service on a node that is down or gone.
+func (r RestoreChoice) CheckDataNode(e project.Entry, isLost bool) error {
 	if r.To == "" && isLost {
-		return fmt.Errorf("the node of service %s, %s, is down or gone; choose another with --to NODE", e.Name, e.Home.Node)
+		return fmt.Errorf("the node of service %s, %s, is down or gone; choose another with --to NODE", e.Name, e.DataNode.Node)
 	}
 	return nil
 }

@@ -20,11 +20,11 @@ func checkRefusals[Facts Recall | Conversion | Departure](t *testing.T, allowed 
 }
 
 func TestAnUndoNeedsTheDisplacedDataWhereItWas(t *testing.T) {
-	n1, n2 := project.Home{Node: "n1"}, project.Home{Node: "n2"}
+	n1, n2 := project.DataNode{Node: "n1"}, project.DataNode{Node: "n2"}
 	allowed := func() Recall { return Recall{Before: n1, After: n1, Now: n1, WasBack: true} }
 	checkRefusals(t, allowed, func(r Recall) error { return r.Check(advice.Words{}) }, map[string]func(*Recall){
 		"has been removed":     func(r *Recall) { r.IsRemoved = true },
-		"had no data":          func(r *Recall) { r.Before = project.Home{} },
+		"had no data":          func(r *Recall) { r.Before = project.DataNode{} },
 		"down or gone":         func(r *Recall) { r.IsLost = true },
 		"has left n1":          func(r *Recall) { r.Now = n2 },
 		"has been on n1 again": func(r *Recall) { r.After, r.Now = n2, n2 },
@@ -43,7 +43,7 @@ func TestWhoMayConvertWhichDatabase(t *testing.T) {
 
 func TestAMoveTakesItsDataFromOneNodeThatIsUp(t *testing.T) {
 	allowed := func() Departure {
-		return Departure{To: "n2", Services: []Departing{{Name: "db", HasData: true, Home: project.Home{Node: "n1"}}, {Name: "web"}}}
+		return Departure{To: "n2", Services: []Departing{{Name: "db", HasData: true, DataNode: project.DataNode{Node: "n1"}}, {Name: "web"}}}
 	}
 	check := func(d Departure) error {
 		_, err := d.Source(advice.Words{})
@@ -51,7 +51,7 @@ func TestAMoveTakesItsDataFromOneNodeThatIsUp(t *testing.T) {
 	}
 	checkRefusals(t, allowed, check, map[string]func(*Departure){
 		"web runs on several nodes": func(d *Departure) { d.Services[1].IsOnSeveralNodes = true },
-		"on n1 and on n3":           func(d *Departure) { d.Services[1] = Departing{HasData: true, Home: project.Home{Node: "n3"}} },
+		"on n1 and on n3":           func(d *Departure) { d.Services[1] = Departing{HasData: true, DataNode: project.DataNode{Node: "n3"}} },
 		"db has no data":            func(d *Departure) { d.Services[0].HasData = false },
 		"db is on n2 already":       func(d *Departure) { d.Services[0].IsThere = true },
 		"has no backup":             func(d *Departure) { d.Services[0].IsLost = true },

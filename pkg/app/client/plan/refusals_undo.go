@@ -50,7 +50,7 @@ type Recall struct {
 	Application, Service string
 	Restore              int // its revision
 	// Before, After and Now are the nodes of the service's data, before the restore, after it, and at present.
-	Before, After, Now project.Home
+	Before, After, Now project.DataNode
 	// IsLost is about the node Before. WasBack says that a later revision has had the service there.
 	IsLost, WasBack bool
 	IsRemoved       bool // the service, since the restore
@@ -62,7 +62,7 @@ func (r Recall) Check(words advice.Words) error {
 	switch {
 	case r.IsRemoved:
 		return fmt.Errorf("service %s has been removed since the restore; deploy it again first", r.Service)
-	case r.Before == project.Home{}:
+	case r.Before == project.DataNode{}:
 		return fmt.Errorf("service %s had no data before the restore", r.Service)
 	case r.IsLost:
 		return fmt.Errorf("the earlier data of service %s is on %s, which is down or gone", r.Service, r.Before.Node)

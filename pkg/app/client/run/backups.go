@@ -71,10 +71,10 @@ func (r Runner) save(ctx context.Context, group string, names []string, b transf
 	b.Run = strings.ToLower(rand.Text()[:8])
 	revision, rest := r.groups().InEffect(group), names
 	isUp := func(service string) bool {
-		_, isLive := r.groups().Live[r.groups().HomeOrSole(revision, service).Node]
+		_, isLive := r.groups().Live[r.groups().DataNodeOrSole(revision, service).Node]
 		return isLive
 	}
-	for node, own := range r.byHome(revision, names) {
+	for node, own := range r.byDataNode(revision, names) {
 		rest = slices.DeleteFunc(slices.Clone(rest), func(name string) bool { return slices.Contains(own, name) })
 		b.DefersCut = b.Repairs && mayHeal(p.Only(rest), isUp)
 		reply := r.saveOn(ctx, group, node, own, b)
@@ -108,14 +108,14 @@ func mayHeal(services []project.Service, isUp func(service string) bool) bool {
 	})
 }
 
-// byHome returns some services of a revision by their nodes, in the order of the dependencies.
-func (r Runner) byHome(revision rollout.Revision, names []string) iter.Seq2[string, []string] {
+// byDataNode returns some services of a revision by their nodes, in the order of the dependencies.
+func (r Runner) byDataNode(revision rollout.Revision, names []string) iter.Seq2[string, []string] {
 	return func(yield func(string, []string) bool) {
 		for rest := names; len(rest) > 0; {
-			home := r.groups().HomeOrSole(revision, rest[0])
-			own := slices.DeleteFunc(slices.Clone(rest), func(name string) bool { return r.groups().HomeOrSole(revision, name) != home })
+			dataNode := r.groups().DataNodeOrSole(revision, rest[0])
+			own := slices.DeleteFunc(slices.Clone(rest), func(name string) bool { return r.groups().DataNodeOrSole(revision, name) != dataNode })
 			rest = slices.DeleteFunc(slices.Clone(rest), func(name string) bool { return slices.Contains(own, name) })
-			if !yield(home.Node, own) {
+			if !yield(dataNode.Node, own) {
 				return
 			}
 		}
@@ -145,7 +145,7 @@ func (r Runner) TryRepositories(ctx context.Context, group string, revision roll
 		m, _ := r.groups().Manifest(ctx, group, revision) // the names have come from it
 		for _, e := range m.Services {
 			if slices.Contains(names, e.Name) {
-				request.Parts = append(request.Parts, e.Part)
+				request.DefinitionIDs = append(request.DefinitionIDs, e.DefinitionID)
 			}
 		}
 		return request
@@ -164,7 +164,7 @@ func (r Runner) probe(ctx context.Context, group string, revision rollout.Revisi
 			declared = append(declared, s.Name)
 		}
 	}
-	for node, own := range r.byHome(revision, declared) {
+	for node, own := range r.byDataNode(revision, declared) {
 		if _, isUp := r.groups().Live[node]; !isUp {
 			continue
 		}

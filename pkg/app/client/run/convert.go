@@ -64,8 +64,8 @@ func (j job) upgradedBeside(database string) (names []string) {
 func (j job) rehearse(ctx context.Context, service string) error {
 	request, claim := j.Requests[service], transfer.Claim{Verb: string(plan.Restore), Author: j.Author}
 	request.Verb = transfer.Rehearse
-	return j.Writer.WithClaim(ctx, j.groups(), j.Status.Store, j.Project, []string{service}, claim, func(ctx context.Context, _ *catalog.Claim) error {
-		_, err := j.call(ctx, j.name, j.Project.Entry(service).Home.Node, request)
+	return j.Writer.WithClaim(ctx, j.groups(), j.Status.Store, j.Project, []string{service}, claim, func(ctx context.Context, _ *catalog.HeldClaim) error {
+		_, err := j.call(ctx, j.name, j.Project.Entry(service).DataNode.Node, request)
 		return err
 	})
 }

@@ -11,8 +11,8 @@ const (
 	maxListed = 10
 	// maxExamples is how many nodes with a problem a larger group names.
 	maxExamples = 3
-	// parts divides the way of a large group to a revision, and its way back. Each part ends with a line.
-	parts = 5
+	// stretches divides the way of a large group to a revision, and its way back. Each stretch ends with a line.
+	stretches = 5
 )
 
 // A digest tells the course of a rollout in a number of lines that does not grow with its group.
@@ -23,7 +23,7 @@ type digest struct {
 
 	phase rollout.Phase
 	most  int // nodes that had yet to change in this phase
-	told  int // parts of those
+	told  int // stretches of those
 }
 
 // news returns the lines for the next state of a rollout.
@@ -41,7 +41,7 @@ func (d *digest) news(s rollout.Status) (lines []string) {
 		return lines
 	}
 	lines = append(lines, d.problems(s)...)
-	if d.endsPart(s) {
+	if d.endsStretch(s) {
 		lines = append(lines, s.Summary())
 	}
 	return lines
@@ -59,7 +59,7 @@ func (d *digest) problems(s rollout.Status) (lines []string) {
 	return lines
 }
 
-func (d *digest) endsPart(s rollout.Status) bool {
+func (d *digest) endsStretch(s rollout.Status) bool {
 	if s.Phase != d.phase {
 		d.phase, d.most, d.told = s.Phase, 0, 0
 	}
@@ -68,7 +68,7 @@ func (d *digest) endsPart(s rollout.Status) bool {
 		return false
 	}
 	d.most = max(d.most, remaining)
-	done := parts * (d.most - remaining) / d.most
+	done := stretches * (d.most - remaining) / d.most
 	isNews := done > d.told
 	d.told = max(d.told, done)
 	return isNews

@@ -29,7 +29,7 @@ func TestTheProgressOf200NodesFitsAScreen(t *testing.T) {
 			}
 		}
 	}
-	require.Len(t, lines, 1+maxExamples+2*(parts-1), lines)
+	require.Len(t, lines, 1+maxExamples+2*(stretches-1), lines)
 	require.Equal(t, []string{"canaries first: n0", "n5: failed: it is odd"}, lines[:2])
 	require.Contains(t, lines[4], "revision 2 is on 36 of 200 nodes")
 }

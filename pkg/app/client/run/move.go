@@ -46,7 +46,7 @@ func (r Runner) Move(ctx context.Context, c *facts.Change, p plan.Plan) (stored 
 	j, d := r.job(c, p), c.Project.Draft
 	from, to, withData := c.Arrivals[0].Node, c.Intent.Node, d.Consents.Arriving
 	claim := transfer.Claim{Verb: string(plan.Move), Author: r.Author}
-	err = r.Writer.WithClaim(ctx, r.groups(), r.Status.Store, c.Project, c.Moving, claim, func(ctx context.Context, claim *catalog.Claim) error {
+	err = r.Writer.WithClaim(ctx, r.groups(), r.Status.Store, c.Project, c.Moving, claim, func(ctx context.Context, claim *catalog.HeldClaim) error {
 		client := r.sessions().NewClient(ctx)
 		defer client.Close()
 		m := move{Runner: r, id: claim.ID, revision: d.Number, group: d.Group, names: strings.Join(withData, ", ")}
@@ -90,7 +90,7 @@ func (r Runner) awaitTurn(ctx context.Context, group, node string, stored rollou
 		var p rollout.Progress
 		_ = keys.GetJSON(ctx, r.Status.Store, layout.Progress+node, &p) // it is read again
 		isInTurn := slices.ContainsFunc(p.ByTurn(), func(p rollout.Progress) bool { return p.Turn.Moves[group].Revision == stored.Number })
-		if isInTurn || project.ParseShare(p.Held[group]).Document == stored.Digest {
+		if isInTurn || project.ParseAssignmentRef(p.Held[group]).Document == stored.Digest {
 			return
 		}
 	}

@@ -23,7 +23,7 @@ import (
 const MemberPatience = 2 * time.Minute
 
 // WriteJournal fails if another command has written the journal since it was read.
-func (r Runner) WriteJournal(ctx context.Context, j *succession.Journal) error {
+func (r Runner) WriteJournal(ctx context.Context, j *succession.CommandJournal) error {
 	value, _ := json.Marshal(j) // no field can fail
 	reply, err := keys.Commit(ctx, r.Status.Store, []clientv3.Cmp{keys.Unchanged(j.Key, j.Revision)}, clientv3.OpPut(j.Key, string(value)))
 	if err != nil {
@@ -37,7 +37,7 @@ func (r Runner) WriteJournal(ctx context.Context, j *succession.Journal) error {
 }
 
 // DeleteJournal ends a replacement.
-func (r Runner) DeleteJournal(ctx context.Context, j succession.Journal) error {
+func (r Runner) DeleteJournal(ctx context.Context, j succession.CommandJournal) error {
 	ctx, cancel := context.WithTimeout(ctx, MemberPatience)
 	defer cancel()
 	if _, err := keys.Commit(ctx, r.Status.Store, nil, clientv3.OpDelete(j.Key)); err != nil {
@@ -59,7 +59,7 @@ func (r Runner) Relabel(ctx context.Context, edit func(*registry.Node) error, no
 }
 
 // Promote gives a node a replica of the store. The journal keeps the number of replicas from before.
-func (r Runner) Promote(ctx context.Context, node string, j *succession.Journal) error {
+func (r Runner) Promote(ctx context.Context, node string, j *succession.CommandJournal) error {
 	ctx, cancel := context.WithTimeout(ctx, MemberPatience)
 	defer cancel()
 	before, err := registry.ReadKeys(ctx, r.Status.Store)

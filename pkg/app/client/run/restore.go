@@ -52,7 +52,7 @@ func (r *restore) carryOut(ctx context.Context) error {
 	defer client.Close()
 	sessions := map[string]*transfer.Session{}
 	claim := transfer.Claim{Verb: string(plan.Restore), Author: r.Author}
-	err := r.Writer.WithClaim(ctx, r.groups(), r.Status.Store, r.Project, r.services, claim, func(claimed context.Context, claim *catalog.Claim) error {
+	err := r.Writer.WithClaim(ctx, r.groups(), r.Status.Store, r.Project, r.services, claim, func(claimed context.Context, claim *catalog.HeldClaim) error {
 		keepSessions := context.AfterFunc(claimed, client.Close)
 		if err := r.fetch(claimed, client, sessions); err != nil {
 			return err
@@ -86,7 +86,7 @@ func (r *restore) request(ctx context.Context, client *transfer.Client, sessions
 		if !exists {
 			continue
 		}
-		node := r.Project.Entry(a.Service).Home.Node
+		node := r.Project.Entry(a.Service).DataNode.Node
 		if sessions[node] == nil {
 			sessions[node], err = r.sessions().Connect(ctx, client, r.name, node)
 			if err != nil {
@@ -164,7 +164,7 @@ func (r *restore) noteInRuns(ctx context.Context) {
 			restored = &origin
 		}
 		if err == nil && (restored != nil || last.Restored != nil || last.AfterRestore().Warning != last.Warning) {
-			err = task.Update(ctx, r.Status.Store, e.Home.Node, func(record runs.Record) runs.Record {
+			err = task.Update(ctx, r.Status.Store, e.DataNode.Node, func(record runs.Record) runs.Record {
 				record.Restored = restored
 				return record.AfterRestore()
 			})
@@ -237,7 +237,7 @@ func (r *restore) restoredServicesWork(ctx context.Context) bool {
 		s, _ := r.Wanted.Find(name)
 		return s.Once || s.Tasks().Job != nil
 	})
-	for node, names := range r.byHome(r.stored, running) {
+	for node, names := range r.byDataNode(r.stored, running) {
 		reply, err := r.call(ctx, r.name, node, transfer.Request{Verb: transfer.Examine, Names: names})
 		if err != nil || len(reply.Failures) > 0 {
 			return false

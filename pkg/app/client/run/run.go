@@ -185,7 +185,7 @@ func (j job) checkFacts(ctx context.Context) error {
 		return err
 	}
 	for at, s := range again.Services {
-		if j.Project.HasData(s.Name) && s.Home != shown.Services[at].Home {
+		if j.Project.HasData(s.Name) && s.DataNode != shown.Services[at].DataNode {
 			return errChanged
 		}
 	}

@@ -12,7 +12,7 @@ import (
 )
 
 func recordsOf(state datarecord.State) datarecord.Groups {
-	return datarecord.Groups{"shop": {"db": {Places: []datarecord.Place{{Name: "/var/mnt/data/db", MountPoint: "/var/mnt/data", State: state}}}}}
+	return datarecord.Groups{"shop": {"db": {Places: []datarecord.Entry{{Name: "/var/mnt/data/db", MountPoint: "/var/mnt/data", State: state}}}}}
 }
 
 func TestARecoveryRecordsItsDebtsBeforeAnythingCanStart(t *testing.T) {

@@ -33,7 +33,7 @@ type Facts struct {
 	BackupDirectory string
 	// Labelled names the nodes that have ProxyLabel for Old.
 	Labelled []string
-	Journal  Journal
+	Journal  CommandJournal
 }
 
 // A Node is one of the two.

@@ -8,9 +8,9 @@ import (
 	"github.com/corebox-os/corebox/pkg/model/layout"
 )
 
-// A Journal is the record of a command's progress: what a repeated command cannot tell from the cluster's state. It is written
+// A CommandJournal is the record of a command's progress: what a repeated command cannot tell from the cluster's state. It is written
 // BEFORE the step that it is about, and only if no other command has written it since it was read.
-type Journal struct {
+type CommandJournal struct {
 	// Key is its place in the store, and Revision is the store's at its last write. Revision is 0 if it is not stored.
 	Key      string `json:"-"`
 	Revision int64  `json:"-"`
@@ -55,9 +55,9 @@ func (c Command) JournalKey(old string) string {
 
 // For returns the journal of the replacement of a host. It drops the journal of a former node with the same name.
 // Applications that are on their way keep their destination.
-func (j Journal) For(machine, successor string) Journal {
+func (j CommandJournal) For(machine, successor string) CommandJournal {
 	if j.Machine != machine {
-		j = Journal{Key: j.Key, Revision: j.Revision, Machine: machine}
+		j = CommandJournal{Key: j.Key, Revision: j.Revision, Machine: machine}
 	}
 	if len(j.Moves) == 0 {
 		j.New = successor
@@ -66,9 +66,9 @@ func (j Journal) For(machine, successor string) Journal {
 }
 
 // IsPending reports whether a recovery has yet to bring a group back.
-func (j Journal) IsPending(group string) bool { return slices.Contains(j.Pending, group) }
+func (j CommandJournal) IsPending(group string) bool { return slices.Contains(j.Pending, group) }
 
 // EndPending is for a group that is back, or that the owner has given up.
-func (j *Journal) EndPending(group string) {
+func (j *CommandJournal) EndPending(group string) {
 	j.Pending = slices.DeleteFunc(slices.Clone(j.Pending), func(name string) bool { return name == group })
 }

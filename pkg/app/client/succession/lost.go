@@ -22,7 +22,7 @@ type Trace struct {
 	// Present is the node that has the name, or the zero value.
 	Present registry.Node
 	IsUp    bool
-	Journal Journal
+	Journal CommandJournal
 	// HasData says that an application still has its data on the journal's node, and IsNamed that an application has the name.
 	HasData, IsNamed bool
 }

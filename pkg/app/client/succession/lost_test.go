@@ -83,7 +83,7 @@ func TestAClientOfALostNodeWaitsForItsServer(t *testing.T) {
 
 func TestWhichNodeIsTheLostOne(t *testing.T) {
 	first, second := registry.Node{Name: "n1", ID: "first"}, registry.Node{Name: "n1", ID: "second"}
-	begun, done := Journal{Revision: 1, Lost: first}, Journal{Revision: 1, Lost: first, IsDone: true}
+	begun, done := CommandJournal{Revision: 1, Lost: first}, CommandJournal{Revision: 1, Lost: first, IsDone: true}
 	for name, c := range map[string]struct {
 		trace Trace
 		want  registry.Node

@@ -65,7 +65,7 @@ func (f Facts) moveOf(g Group, labels registry.Labels) (m Move, isNeeded bool, s
 	var pinned []string
 	for _, s := range g.On(f.Old.Name) {
 		unpinned := s
-		unpinned.Home = project.Home{} // which follows the data
+		unpinned.DataNode = project.DataNode{} // which follows the data
 		switch {
 		case s.IsPerNode && s.HasData:
 			stays = append(stays, fmt.Sprintf("service %s of %s has data of its own on each node, which cannot be moved", s.Name, g.Name))
@@ -74,7 +74,7 @@ func (f Facts) moveOf(g Group, labels registry.Labels) (m Move, isNeeded bool, s
 			return m, false, []string{fmt.Sprintf(format, g.Name, g.Selector, f.New.Name)}
 		case s.HasData:
 			m.Services = append(m.Services, s.Name)
-		case g.matches(unpinned, labels) && (s.Home == project.Home{} || s.Once):
+		case g.matches(unpinned, labels) && (s.DataNode == project.DataNode{} || s.Once):
 		case len(s.Nodes) == 1:
 			pinned = append(pinned, s.Name)
 		default:

@@ -212,7 +212,7 @@ func (p Plan) Obstacles() error {
 }
 
 func describeMoves(moves []Move, to string) string {
-	var moving, paused, parts []string
+	var moving, paused, phrases []string
 	for _, m := range moves {
 		if len(m.Pauses) > 0 {
 			paused = append(paused, m.Application)
@@ -226,13 +226,13 @@ func describeMoves(moves []Move, to string) string {
 		}
 	}
 	if len(moving) > 0 && len(paused) > 0 {
-		parts = append(parts, "stop "+english.WordSeries(paused, "and"))
+		phrases = append(phrases, "stop "+english.WordSeries(paused, "and"))
 	}
 	if len(moving) > 0 {
-		parts = append(parts, "move "+english.WordSeries(moving, "and")+" to "+to)
+		phrases = append(phrases, "move "+english.WordSeries(moving, "and")+" to "+to)
 	}
 	if len(paused) > 0 {
-		parts = append(parts, "start "+english.WordSeries(paused, "and")+" again")
+		phrases = append(phrases, "start "+english.WordSeries(paused, "and")+" again")
 	}
-	return strings.Join(parts, ", ")
+	return strings.Join(phrases, ", ")
 }

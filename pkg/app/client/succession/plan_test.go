@@ -30,7 +30,7 @@ func selector(text string) rollout.Selector {
 	return s
 }
 
-// application has services on the node old, which is their home if they have data.
+// application has services on the node old, which also has their data.
 func application(name, labels string, services ...Service) Group {
 	g := Group{Name: name, Selector: selector(labels), Services: services}
 	if only, isByName := strings.CutPrefix(labels, project.NameLabel+"="); isByName {
@@ -43,7 +43,7 @@ func application(name, labels string, services ...Service) Group {
 			s.Nodes = []string{"old"}
 		}
 		if s.HasData && !s.IsPerNode {
-			s.Home = project.Home{Node: s.Nodes[0], Machine: s.Nodes[0]}
+			s.DataNode = project.DataNode{Node: s.Nodes[0], Machine: s.Nodes[0]}
 		}
 	}
 	return g
@@ -141,7 +141,7 @@ func TestClientsWaitForTheirServers(t *testing.T) {
 	f.Groups[0].Services[0].IsStopped = true
 	require.Equal(t, "move pg and blog to new", texts(Make(f))[1], "what its owner has stopped stays stopped")
 
-	f.Journal = Journal{New: "new", Moves: [][]Move{shown(p)[1].Moves}}
+	f.Journal = CommandJournal{New: "new", Moves: [][]Move{shown(p)[1].Moves}}
 	f.Groups[2].OnlyNode, f.Groups[2].Services[0].Nodes = "new", []string{"new"}
 	require.Equal(t, "stop blog, move blog to new, start blog again", texts(Make(f))[0])
 	f.Groups[0].OnlyNode, f.Groups[0].Services[0].Nodes = "new", []string{"new"}
@@ -215,7 +215,7 @@ func TestRefusals(t *testing.T) {
 		"the architecture arm64": func(f *Facts) { f.New.Architecture = "arm64" },
 		"of free space":          func(f *Facts) { f.Old.Stored = []project.Stored{{Group: "pg", Bytes: 95 << 30}} },
 		"of memory":              func(f *Facts) { f.New.Status.Usage.MemoryBytes = 1 << 30 },
-		"on their way to third":  func(f *Facts) { f.Journal = Journal{New: "third", Moves: [][]Move{{{Application: "pg"}}}} },
+		"on their way to third":  func(f *Facts) { f.Journal = CommandJournal{New: "third", Moves: [][]Move{{{Application: "pg"}}}} },
 		"would start service web of blog on new without": func(f *Facts) {
 			f.New, f.Groups[0] = node("new", nil), application("blog", "role=web", shared(service("web"), "db"))
 		},

@@ -149,7 +149,7 @@ var ErrIncomplete = errors.New("the recovery is incomplete")
 
 // Err is nil if all groups are back, work, and have a backup.
 func (r Report) Err() error {
-	var away, broken, unsaved, parts []string
+	var away, broken, unsaved, phrases []string
 	for _, g := range r {
 		switch {
 		case !g.IsBack:
@@ -161,16 +161,16 @@ func (r Report) Err() error {
 		}
 	}
 	if len(unsaved) > 0 {
-		parts = append(parts, "back, but without a new backup: "+strings.Join(unsaved, ", "))
+		phrases = append(phrases, "back, but without a new backup: "+strings.Join(unsaved, ", "))
 	}
 	if len(broken) > 0 {
-		parts = append(parts, "back, but not working: "+strings.Join(broken, ", "))
+		phrases = append(phrases, "back, but not working: "+strings.Join(broken, ", "))
 	}
 	if len(away) > 0 {
-		parts = append(parts, "not back: "+strings.Join(away, ", ")+"; the same command brings back what is left")
+		phrases = append(phrases, "not back: "+strings.Join(away, ", ")+"; the same command brings back what is left")
 	}
-	if len(parts) == 0 {
+	if len(phrases) == 0 {
 		return nil
 	}
-	return fmt.Errorf("%w; %s", ErrIncomplete, strings.Join(parts, "; "))
+	return fmt.Errorf("%w; %s", ErrIncomplete, strings.Join(phrases, "; "))
 }

@@ -39,7 +39,7 @@ type RestoreFacts struct {
 	OwnID string
 	// IsInUse says that it has groups or backups, and that this recovery is not known to have started it.
 	IsInUse bool
-	Journal Journal
+	Journal CommandJournal
 	Groups  map[string]GroupState
 }
 
@@ -95,7 +95,7 @@ func MakeRestore(f RestoreFacts) Plan {
 		// A proxy that has failed does not keep data away. But one that was never stored would start with the default settings.
 		needsProxy := len(g.Revision.Routes) > 0
 		step := Step{Action: RestoreGroup, Group: g.Name, Obstacle: g.Obstacle, Needs: needs, NeedsProxy: needsProxy}
-		if own, shares := f.OwnDebts[g.Name]; shares {
+		if own, isShared := f.OwnDebts[g.Name]; isShared {
 			step.Loss, step.Debts = f.Loss(), datarecord.Groups{g.Name: own.WithoutDisks(f.WithoutDisks)}
 		}
 		p.add(step)
@@ -147,7 +147,7 @@ func (f RestoreFacts) check() error {
 }
 
 // checkRehearsal keeps a recovery what it was at its start.
-func (j Journal) checkRehearsal(isWanted bool) error {
+func (j CommandJournal) checkRehearsal(isWanted bool) error {
 	switch {
 	case j.IsRehearsal && !isWanted:
 		return errors.New("it has begun a rehearsal, which cannot become the real recovery; add --rehearse or, " + afresh)

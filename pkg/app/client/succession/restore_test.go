@@ -27,7 +27,7 @@ func restoreFacts(groups ...*plan.GroupRecovery) RestoreFacts {
 	return RestoreFacts{SavedID: "lost", SavedTime: noon, OwnID: "own", Recovery: plan.Recovery{Node: "new", Groups: groups}}
 }
 
-func begun() (j Journal) {
+func begun() (j CommandJournal) {
 	j.Revision, j.Cluster, j.Snapshot = 1, "lost", "abcdef"
 	return j
 }

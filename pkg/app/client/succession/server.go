@@ -25,7 +25,7 @@ type Server struct {
 	// HasRehearsed also holds after it has left the cluster of that rehearsal.
 	HasRehearsed bool
 	// Journal is the zero value unless a recovery has made its cluster.
-	Journal Journal
+	Journal CommandJournal
 }
 
 // A RestoreRequest has the options that a repeated command must not change. Each may be the zero value.
@@ -37,9 +37,9 @@ type RestoreRequest struct {
 
 // OfCluster takes the journal in JournalFile, and the fingerprints of the CAs that its node trusts. It drops the journal of
 // another cluster.
-func (j Journal) OfCluster(cas []string) Journal {
+func (j CommandJournal) OfCluster(cas []string) CommandJournal {
 	if j.CA != "" && !slices.Contains(cas, j.CA) {
-		return Journal{}
+		return CommandJournal{}
 	}
 	return j
 }

@@ -24,20 +24,20 @@ func loginTo(number int) Login {
 func TestWhoMayRegainTheQuorum(t *testing.T) {
 	const voter, learner, watcher = overview.Voter, overview.Learner, overview.Watcher
 	for want, c := range map[string]struct {
-		parts  []overview.Part // the first is lost
+		roles  []overview.StoreRole // the first is lost
 		logins Logins
 	}{
-		"":                    {[]overview.Part{voter, learner, watcher}, Logins{loginTo(2)}},
-		"install --restore":   {[]overview.Part{voter, watcher}, Logins{loginTo(2)}},
-		"no SSH login to n3":  {[]overview.Part{voter, voter, learner}, Logins{loginTo(2)}},
-		"no SSH login to n2":  {[]overview.Part{voter, learner}, Logins{{Node: registry.Node{Name: "n2", ID: "of another cluster"}}}},
-		"has enough voters":   {[]overview.Part{voter, voter, voter}, Logins{loginTo(2), loginTo(3)}},
-		"voters without n1; ": {[]overview.Part{learner, voter}, Logins{loginTo(2)}},
+		"":                    {[]overview.StoreRole{voter, learner, watcher}, Logins{loginTo(2)}},
+		"install --restore":   {[]overview.StoreRole{voter, watcher}, Logins{loginTo(2)}},
+		"no SSH login to n3":  {[]overview.StoreRole{voter, voter, learner}, Logins{loginTo(2)}},
+		"no SSH login to n2":  {[]overview.StoreRole{voter, learner}, Logins{{Node: registry.Node{Name: "n2", ID: "of another cluster"}}}},
+		"has enough voters":   {[]overview.StoreRole{voter, voter, voter}, Logins{loginTo(2), loginTo(3)}},
+		"voters without n1; ": {[]overview.StoreRole{learner, voter}, Logins{loginTo(2)}},
 	} {
 		var nodes []overview.Node
-		for at, part := range c.parts {
-			n := overview.Node{Entry: registry.Entry{Node: node(at + 1)}, Store: part}
-			n.Replica = part != watcher
+		for at, role := range c.roles {
+			n := overview.Node{Entry: registry.Entry{Node: node(at + 1)}, Store: role}
+			n.Replica = role != watcher
 			nodes = append(nodes, n)
 		}
 		replicas, err := Replicas(nodes, node(1), c.logins)

@@ -1,7 +1,7 @@
 //go:build !client
 
 // Package follower is a node's side of groups. It takes the turns that the coordinator hands out, gets the services and
-// images for them, and ends the holds that moves and backups leave. Package project defines the terms part, share and home.
+// images for them, and ends the holds that moves and backups leave.
 // It runs in noded, where package agent starts it.
 package follower
 
@@ -221,7 +221,7 @@ func (f *follower) limitsOf(ctx context.Context, turn rollout.Turn) (map[string]
 		if err := keys.GetJSON(ctx, f.store, keys.Terms(group), &terms); err != nil {
 			return nil, err
 		}
-		if terms.Revision != move.Revision || terms.Document != project.ParseShare(move.Digest).Document {
+		if terms.Revision != move.Revision || terms.Document != project.ParseAssignmentRef(move.Digest).Document {
 			continue
 		}
 		var r rollout.Rollout
@@ -231,7 +231,7 @@ func (f *follower) limitsOf(ctx context.Context, turn rollout.Turn) (map[string]
 		if r.Phase == rollout.Done {
 			terms.Agreed = nil
 		}
-		if r.Phase == rollout.Done || turn.Restore || project.ParseShare(move.Digest).Partial {
+		if r.Phase == rollout.Done || turn.Restore || project.ParseAssignmentRef(move.Digest).Partial {
 			terms.Transaction = project.Transaction{}
 		}
 		for _, s := range r.Target.Services {
@@ -244,8 +244,8 @@ func (f *follower) limitsOf(ctx context.Context, turn rollout.Turn) (map[string]
 // fetch returns a document, or nil. It checks that an operator meant the document for
 // the labels that the node has now.
 func (f *follower) fetch(ctx context.Context, name, digest string) ([]byte, error) {
-	share := project.ParseShare(digest)
-	reply, err := keys.Commit(ctx, f.store, nil, clientv3.OpGet(keys.Specs+name), clientv3.OpGet(layout.Nodes+f.node), clientv3.OpGet(keys.Document(name, share.Document)))
+	ref := project.ParseAssignmentRef(digest)
+	reply, err := keys.Commit(ctx, f.store, nil, clientv3.OpGet(keys.Specs+name), clientv3.OpGet(layout.Nodes+f.node), clientv3.OpGet(keys.Document(name, ref.Document)))
 	if err != nil {
 		return nil, err
 	}
@@ -257,11 +257,11 @@ func (f *follower) fetch(ctx context.Context, name, digest string) ([]byte, erro
 	}
 	var group rollout.Group
 	var node registry.Node
-	if json.Unmarshal(values[0], &group) != nil || records.Digest(values[2]) != share.Document {
+	if json.Unmarshal(values[0], &group) != nil || records.Digest(values[2]) != ref.Document {
 		return nil, nil
 	}
 	selects := func(r rollout.Revision) bool {
-		return share.LeadsTo(project.ParseShare(r.For(records.WithFacts(node).Labels)))
+		return ref.LeadsTo(project.ParseAssignmentRef(r.For(records.WithFacts(node).Labels)))
 	}
 	if json.Unmarshal(values[1], &node) != nil || !slices.ContainsFunc(group.Revisions, selects) {
 		// After a change of labels the coordinator cancels the turn.

@@ -39,7 +39,7 @@ func TestOnlyTheStoreEndsTheHoldOfAMove(t *testing.T) {
 		return released
 	}
 	on := func(number int, node string) rollout.Revision {
-		return rollout.Revision{Number: number, Services: []project.Placement{{Name: "db", Home: project.Home{Node: node}}}}
+		return rollout.Revision{Number: number, Services: []project.Placement{{Name: "db", DataNode: project.DataNode{Node: node}}}}
 	}
 	before, after := on(1, "a"), on(2, "b")
 	require.NoError(t, os.MkdirAll(l.Path(), 0o700))

@@ -114,7 +114,7 @@ func Serve(ctx context.Context, node *provision.Node, in io.Reader, out io.Write
 			node.ResumeServices(ctx, request.Trial.ID, request.Trial.Timeout)
 		}
 		if request.Resume && err == nil {
-			pruneParts(node, request.Project)
+			pruneDefinitions(node, request.Project)
 			reply.Kept = projectdir.Local{Root: node.Root, Group: request.Project}.KeptImages()
 		}
 	default:

@@ -28,9 +28,9 @@ import (
 	"github.com/corebox-os/corebox/pkg/model/project"
 )
 
-// Places copies the records of data between a node and the store: the cluster's debts to the node, so that a boot needs no
+// RecordSync copies the records of data between a node and the store: the cluster's debts to the node, so that a boot needs no
 // quorum, and the node's records to the store.
-type Places struct {
+type RecordSync struct {
 	Root, Node string
 	Store      clientv3.KV
 	Log        *logrus.Entry
@@ -42,7 +42,7 @@ type Places struct {
 const publishTimeout = 3 * time.Second
 
 // Around gives a turn the debts BEFORE it can start a service, and gives the store the result BEFORE the turn is reported.
-func (p Places) Around(machine Machine) Machine {
+func (p RecordSync) Around(machine Machine) Machine {
 	return func(ctx context.Context, request Request) (Reply, error) {
 		if request.Verb == Try {
 			if err := p.Sync(ctx); err != nil {
@@ -60,7 +60,7 @@ func (p Places) Around(machine Machine) Machine {
 }
 
 // Sync fails if the node may lack a debt. A store that refuses the node's records, as one of release 0.8.0 does, is no failure.
-func (p Places) Sync(ctx context.Context) error {
+func (p RecordSync) Sync(ctx context.Context) error {
 	p.Lock.Lock()
 	defer p.Lock.Unlock()
 	reply, err := keys.Commit(ctx, p.Store, nil, clientv3.OpGet(layout.Owed, clientv3.WithPrefix()), clientv3.OpGet(layout.Places+p.Node))
@@ -83,7 +83,7 @@ func (p Places) Sync(ctx context.Context) error {
 	return nil
 }
 
-func (p Places) keepDebts(debts datarecord.Groups) error {
+func (p RecordSync) keepDebts(debts datarecord.Groups) error {
 	name := filepath.Join(p.Root, datarecord.DebtsFile)
 	old, err := os.ReadFile(name)
 	text, _ := json.Marshal(debts) // no field can fail
@@ -100,7 +100,7 @@ func (p Places) keepDebts(debts datarecord.Groups) error {
 }
 
 // publish leaves a group as it was while that is on trial, because a revert may take a restore back.
-func (p Places) publish(ctx context.Context, debts, before datarecord.Groups) error {
+func (p RecordSync) publish(ctx context.Context, debts, before datarecord.Groups) error {
 	next := datarecord.Groups{}
 	for _, l := range projectdir.Locals(p.Root) {
 		wasOnTrial := slices.Contains(projectdir.GroupsOnTrial(p.Root), l.Group)

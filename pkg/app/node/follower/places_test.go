@@ -22,7 +22,7 @@ import (
 
 func TestATurnGetsTheDebtsAndPublishesOnlyWhatIsConfirmed(t *testing.T) {
 	ctx, store := t.Context(), storetest.Start(t).Client()
-	p := Places{Root: t.TempDir(), Node: "n1", Store: store, Log: storetest.Quiet(), Lock: &sync.Mutex{}}
+	p := RecordSync{Root: t.TempDir(), Node: "n1", Store: store, Log: storetest.Quiet(), Lock: &sync.Mutex{}}
 	l := projectdir.Local{Root: p.Root, Group: "shop"}
 	put := func(key, value string) {
 		_, err := store.Put(ctx, key, value)

@@ -46,7 +46,7 @@ func isCommitted(root string, r Request) bool {
 		return false
 	}
 	a, _ := projectdir.Local{Root: root, Group: d.Group}.Assignment() // the trial reports a damaged assignment
-	return a.Document == project.ParseShare(d.Digest).Document && slices.ContainsFunc(a.Services, func(s project.Assigned) bool {
+	return a.Document == project.ParseAssignmentRef(d.Digest).Document && slices.ContainsFunc(a.Services, func(s project.Assigned) bool {
 		return s.Limits.Transaction == r.Limits[d.Group+"/"+s.Name].Transaction
 	})
 }
@@ -87,9 +87,9 @@ func prepareAndTry(ctx context.Context, node *provision.Node, t provision.Trial,
 	return nil
 }
 
-// pruneParts follows each turn, so that a node keeps no value that it does not use. After the turn of
+// pruneDefinitions follows each turn, so that a node keeps no value that it does not use. After the turn of
 // one project it leaves the others, which may be on trial.
-func pruneParts(node *provision.Node, group string) {
+func pruneDefinitions(node *provision.Node, group string) {
 	for _, l := range projectdir.Locals(node.Root) {
 		if group != "" && l.Group != group {
 			continue
@@ -104,7 +104,7 @@ type preparation struct {
 	projectdir.Local
 	restore  bool
 	limits   map[string]project.Limits  // see Request
-	services map[string]project.Service // by part
+	services map[string]project.Service // by definition ID
 
 	changesNothing bool // no container starts or stops
 }
@@ -114,8 +114,8 @@ func (p *preparation) prepare(ctx context.Context, d provision.GroupDocument) ([
 	if err != nil {
 		return nil, err
 	}
-	share := project.ParseShare(d.Digest)
-	if share.Services == 0 && !share.Partial {
+	ref := project.ParseAssignmentRef(d.Digest)
+	if ref.Services == 0 && !ref.Partial {
 		return nil, errors.New("the turn names no service of the Compose project")
 	}
 	fetcher, err := supply.NewFetcher(p.Local)
@@ -124,10 +124,10 @@ func (p *preparation) prepare(ctx context.Context, d provision.GroupDocument) ([
 	}
 	var own []project.Service
 	for i, e := range m.Services {
-		if !share.Services.Has(i) && !share.Fetches.Has(i) {
+		if !ref.Services.Has(i) && !ref.Fetches.Has(i) {
 			continue
 		}
-		s, err := p.fetch(ctx, fetcher, e.Part)
+		s, err := p.fetch(ctx, fetcher, e.DefinitionID)
 		if err != nil {
 			return nil, fmt.Errorf("cannot get service %s: %w", e.Name, err)
 		}
@@ -137,7 +137,7 @@ func (p *preparation) prepare(ctx context.Context, d provision.GroupDocument) ([
 	if err != nil {
 		return nil, err
 	}
-	a, err := p.assign(m, share, before)
+	a, err := p.assign(m, ref, before)
 	if err != nil {
 		return nil, err
 	}
@@ -148,7 +148,7 @@ func (p *preparation) prepare(ctx context.Context, d provision.GroupDocument) ([
 	return p.config(a), nil
 }
 
-// fetch stores a part on the node.
+// fetch stores a definition on the node.
 func (p *preparation) fetch(ctx context.Context, fetcher *supply.Fetcher, id string) (project.Service, error) {
 	if !records.IsHex(id, 32) {
 		return project.Service{}, errors.New("its ID is invalid")
@@ -162,33 +162,33 @@ func (p *preparation) fetch(ctx context.Context, fetcher *supply.Fetcher, id str
 }
 
 // assign returns what the node runs after the turn.
-func (p *preparation) assign(m project.Manifest, share project.Share, before project.Assignment) (project.Assignment, error) {
-	a := project.Assignment{Document: share.Document, Partial: share.Partial}
+func (p *preparation) assign(m project.Manifest, ref project.AssignmentRef, before project.Assignment) (project.Assignment, error) {
+	a := project.Assignment{Document: ref.Document, Partial: ref.Partial}
 	var claims []string
 	for i, e := range m.Services {
-		if !share.Services.Has(i) {
+		if !ref.Services.Has(i) {
 			continue
 		}
-		next := project.Assigned{Name: e.Name, Part: e.Part, Balanced: e.Balanced, Limits: p.limits[p.Group+"/"+e.Name]}
+		next := project.Assigned{Name: e.Name, DefinitionID: e.DefinitionID, Balanced: e.Balanced, Limits: p.limits[p.Group+"/"+e.Name]}
 		next.Changed = !slices.ContainsFunc(before.Services, func(old project.Assigned) bool {
-			return old.Part == next.Part && old.Balanced == next.Balanced
+			return old.DefinitionID == next.DefinitionID && old.Balanced == next.Balanced
 		})
 		if consent := m.ConsentOf(e); consent != (project.Consent{}) && !p.restore {
 			next.Consent, next.Changed = consent, true
 		}
 		if e.Once {
-			next.Ran = share.Document
-			next.Changed = !p.restore && before.Owes(p.services[e.Part], share.Document, m.Skips(e), slices.Collect(maps.Values(p.services)))
+			next.Ran = ref.Document
+			next.Changed = !p.restore && before.Owes(p.services[e.DefinitionID], ref.Document, m.Skips(e), slices.Collect(maps.Values(p.services)))
 		}
 		a.Services = append(a.Services, next)
-		claims = append(claims, p.services[e.Part].Claims...)
+		claims = append(claims, p.services[e.DefinitionID].Claims...)
 	}
 	runs := func(name string) bool {
 		return slices.ContainsFunc(a.Services, func(s project.Assigned) bool { return s.Name == name })
 	}
-	if !share.Partial {
+	if !ref.Partial {
 		for _, assigned := range a.Services {
-			beside := p.services[assigned.Part].Beside
+			beside := p.services[assigned.DefinitionID].Beside
 			for _, other := range slices.Sorted(maps.Keys(beside)) {
 				if !runs(other) {
 					return a, fmt.Errorf("service %s would run here without %s: %s", assigned.Name, other, beside[other])
@@ -198,17 +198,17 @@ func (p *preparation) assign(m project.Manifest, share project.Share, before pro
 		return a, nil
 	}
 	for _, old := range before.Services {
-		s, err := p.Service(old.Part)
+		s, err := p.Service(old.DefinitionID)
 		if err != nil {
 			return a, fmt.Errorf("cannot read service %s: %w", old.Name, err)
 		}
 		isInTheWay := s.ClaimOn(claims) != ""
-		if share.Keeps(old.Part) && !runs(old.Name) && !isInTheWay {
-			old.Changed, old.Consent, p.services[old.Part] = false, project.Consent{}, s
+		if ref.Keeps(old.DefinitionID) && !runs(old.Name) && !isInTheWay {
+			old.Changed, old.Consent, p.services[old.DefinitionID] = false, project.Consent{}, s
 			a.Services = append(a.Services, old)
 		}
 	}
-	if share.OnlyStops() {
+	if ref.OnlyStops() {
 		a.Services = p.withoutSidecars(a.Services)
 	}
 	return a, nil
@@ -221,7 +221,7 @@ func (p *preparation) config(a project.Assignment) []byte {
 	config.Add(project.AssignmentPath(p.Group), 0o644, "inline", string(text)+"\n")
 	var services []project.Service
 	for _, s := range a.Services {
-		services = append(services, p.services[s.Part])
+		services = append(services, p.services[s.DefinitionID])
 	}
 	addStandbys(config, p.Group, services)
 	addTimers(config, p.Group, services)

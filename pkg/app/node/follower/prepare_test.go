@@ -19,24 +19,24 @@ func TestAMigrationIsDueOnceForARevision(t *testing.T) {
 	m := project.Manifest{Services: []project.Entry{{Placement: project.Placement{Name: "migrate", Once: true}}, {Placement: project.Placement{Name: "web"}}}}
 	var held project.Assignment
 	for _, turn := range []struct {
-		why, share          string
+		why, ref            string
 		restore, skips, due bool
 	}{
-		{why: "the first revision", share: "v1+1", due: true},
-		{why: "a relabelling", share: "v1+3"},
-		{why: "the next revision", share: "v2+3", due: true},
-		{why: "its revert", share: "v1+3", restore: true},
-		{why: "a relabelling after the revert", share: "v1+1"},
-		{why: "a retry", share: "v2+1", due: true},
-		{why: "a move", share: "v3+1", skips: true},
-		{why: "the deploy after it", share: "v4+1", due: true},
+		{why: "the first revision", ref: "v1+1", due: true},
+		{why: "a relabelling", ref: "v1+3"},
+		{why: "the next revision", ref: "v2+3", due: true},
+		{why: "its revert", ref: "v1+3", restore: true},
+		{why: "a relabelling after the revert", ref: "v1+1"},
+		{why: "a retry", ref: "v2+1", due: true},
+		{why: "a move", ref: "v3+1", skips: true},
+		{why: "the deploy after it", ref: "v4+1", due: true},
 	} {
 		err := m.SetConsents(project.Consents{}, 1)
 		require.NoError(t, err)
 		if turn.skips {
 			m.SkipMigrations([]string{"migrate"})
 		}
-		held, err = (&preparation{restore: turn.restore, services: map[string]project.Service{"": {Name: "migrate"}}}).assign(m, project.ParseShare(turn.share), held)
+		held, err = (&preparation{restore: turn.restore, services: map[string]project.Service{"": {Name: "migrate"}}}).assign(m, project.ParseAssignmentRef(turn.ref), held)
 		if err != nil || held.Services[0].Changed != turn.due {
 			t.Fatalf("%s: %+v, %v", turn.why, held, err)
 		}
@@ -65,8 +65,8 @@ func TestAConfirmedTransactionIsNotJudgedAgain(t *testing.T) {
 	limits := func(revision int) project.Limits {
 		return project.Limits{Transaction: project.Transaction{Node: "n1", Revision: revision}}
 	}
-	request := func(share string, revision int) Request {
-		trial := provision.Trial{IsTransaction: true, Documents: []provision.GroupDocument{{Group: "shop", Digest: share}}}
+	request := func(ref string, revision int) Request {
+		trial := provision.Trial{IsTransaction: true, Documents: []provision.GroupDocument{{Group: "shop", Digest: ref}}}
 		return Request{Verb: Try, Trial: trial, Limits: map[string]project.Limits{"shop/db": limits(revision)}}
 	}
 	require.False(t, isCommitted(root, request("v2+1", 2)))

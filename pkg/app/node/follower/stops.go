@@ -23,7 +23,7 @@ func (p *preparation) withoutSidecars(services []project.Assigned) []project.Ass
 		return !slices.ContainsFunc(services, func(s project.Assigned) bool { return s.Name == name })
 	}
 	for {
-		at := slices.IndexFunc(services, func(s project.Assigned) bool { return slices.ContainsFunc(p.services[s.Part].Hosts(), isGone) })
+		at := slices.IndexFunc(services, func(s project.Assigned) bool { return slices.ContainsFunc(p.services[s.DefinitionID].Hosts(), isGone) })
 		if at < 0 {
 			return services
 		}

@@ -18,18 +18,18 @@ import (
 
 func TestATurnThatStopsAServiceStopsItsSidecars(t *testing.T) {
 	p := &preparation{Local: projectdir.Local{Root: t.TempDir(), Group: "shop"}, services: map[string]project.Service{}}
-	require.NoError(t, os.MkdirAll(p.PartPath(""), 0o700))
+	require.NoError(t, os.MkdirAll(p.DefinitionPath(""), 0o700))
 	var before project.Assignment
 	for _, s := range [][2]string{
 		{"db", `{}`}, {"tracer", `{"pid": "service:exporter"}`}, {"exporter", `{"network_mode": "service:db"}`},
 		{"backup", `{"volumes_from": ["db:ro"]}`}, {"web", `{"volumes_from": ["container:other"]}`},
 	} {
-		require.NoError(t, os.WriteFile(p.PartPath(s[0]), project.Pack(fmt.Appendf(nil, `{"name": %q, "definition": %s}`, s[0], s[1])), 0o600))
-		before.Services = append(before.Services, project.Assigned{Name: s[0], Part: s[0]})
+		require.NoError(t, os.WriteFile(p.DefinitionPath(s[0]), project.Pack(fmt.Appendf(nil, `{"name": %q, "definition": %s}`, s[0], s[1])), 0o600))
+		before.Services = append(before.Services, project.Assigned{Name: s[0], DefinitionID: s[0]})
 	}
 	a, err := p.assign(project.Manifest{}, project.StopAllBut("v2", []string{"tracer", "exporter", "backup", "web"}), before)
 	require.NoError(t, err)
-	require.Equal(t, []project.Assigned{{Name: "web", Part: "web"}}, a.Services)
+	require.Equal(t, []project.Assigned{{Name: "web", DefinitionID: "web"}}, a.Services)
 }
 
 func TestARestoreFailsWhileARemovedServiceRuns(t *testing.T) {

@@ -51,12 +51,12 @@ type Config struct {
 // Run looks after the node's proxy whenever it has one, until ctx ends.
 func Run(ctx context.Context, c Config) error {
 	for isAlive := true; isAlive; isAlive = clock.Sleep(ctx, 2*tick) {
-		part := c.assignedPart()
-		if part == "" {
+		definitionID := c.assignedDefinition()
+		if definitionID == "" {
 			continue
 		}
-		s, err := c.project().Part(part)
-		if err != nil || s.IsStopped() { // the node's health reports a damaged part
+		s, err := c.project().Definition(definitionID)
+		if err != nil || s.IsStopped() { // the node's health reports a damaged definition
 			continue
 		}
 		account, err := accountOf(s)
@@ -65,10 +65,10 @@ func Run(ctx context.Context, c Config) error {
 		}
 		account.isRehearsal = rehearsal.IsOn(string(c.Root))
 		p := &proxy{Config: c, account: account, diagnoses: map[string]string{}, rests: map[string]rest{}, probed: map[string]netip.AddrPort{}}
-		if err := p.run(ctx, part); err != nil {
+		if err := p.run(ctx, definitionID); err != nil {
 			return err
 		}
-		if next, err := c.project().Part(c.assignedPart()); err != nil || next.IsStopped() { // then nothing follows the routes
+		if next, err := c.project().Definition(c.assignedDefinition()); err != nil || next.IsStopped() { // then nothing follows the routes
 			p.forgetRoutes()
 			_ = os.Remove(c.project().Path(copyFile)) // it may be gone
 		}
@@ -80,12 +80,12 @@ func (c Config) project() projectdir.Local {
 	return projectdir.Local{Root: string(c.Root), Group: project.ProxyGroup}
 }
 
-func (c Config) assignedPart() string {
+func (c Config) assignedDefinition() string {
 	a, _ := c.project().Assignment() // the node's health reports a damaged assignment
 	if len(a.Services) == 0 {
 		return ""
 	}
-	return a.Services[0].Part
+	return a.Services[0].DefinitionID
 }
 
 // A proxy is one definition of the node's Caddy.
@@ -112,7 +112,7 @@ type proxy struct {
 }
 
 // run returns when the node has another definition.
-func (p *proxy) run(ctx context.Context, part string) error {
+func (p *proxy) run(ctx context.Context, definitionID string) error {
 	conn, err := net.ListenPacket("udp", resolverAddress)
 	if err != nil {
 		return fmt.Errorf("cannot tell the proxy where the services are: %w", err)
@@ -131,7 +131,7 @@ func (p *proxy) run(ctx context.Context, part string) error {
 	tasks.Go(func() { _ = (&dns.Server{PacketConn: conn, Handler: &p.cluster}).ActivateAndServe() })
 	p.cluster.follow(ctx, p.Store, &tasks)
 	var due, secretsSeen time.Time
-	for clock.Sleep(ctx, tick/2) && p.assignedPart() == part {
+	for clock.Sleep(ctx, tick/2) && p.assignedDefinition() == definitionID {
 		secrets := modified(p.Root.Path(local.SecretsDir))
 		hasRestarted := p.caddy.hasRestarted()
 		if hasRestarted { // that is how the owner asks for new orders

@@ -20,7 +20,7 @@ func TestOnlyTheGroupsOwnContainersGetItsRequests(t *testing.T) {
 	var v view
 	require.Empty(t, v.upstreams("shop.test"))
 	r := rollout.Revision{
-		Number: 1, Services: []project.Placement{{Name: "web", Home: project.Home{Node: "n1"}}},
+		Number: 1, Services: []project.Placement{{Name: "web", DataNode: project.DataNode{Node: "n1"}}},
 		Routes: []project.Route{{Host: "shop.test", Service: "web", Upstream: "shop-web", Container: "shop-web-"}, {Host: "{env.HOME}.test"}},
 	}
 	v.groups = map[string]rollout.Group{"shop": {Revisions: []rollout.Revision{r}}}

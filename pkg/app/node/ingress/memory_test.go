@@ -29,7 +29,7 @@ func shopOn(node string) *view {
 
 func (v *view) placeShop(node string) {
 	r := rollout.Revision{
-		Number: 1, Services: []project.Placement{{Name: "web", Home: project.Home{Node: node}}},
+		Number: 1, Services: []project.Placement{{Name: "web", DataNode: project.DataNode{Node: node}}},
 		Routes: []project.Route{{Host: "shop.test", Service: "web", Port: 80, Container: "shop-web-"}},
 	}
 	v.groups = map[string]rollout.Group{"shop": {Revisions: []rollout.Revision{r}}}

@@ -100,7 +100,7 @@ func TestAHashOutlivesTheStoreAndStaysTheSame(t *testing.T) {
 
 func TestACaddyThatMissesAPasswordDoesNotResume(t *testing.T) {
 	p := proxy{caddy: caddy{runDir: t.TempDir()}}
-	saved := filepath.Join(p.caddy.runDir, p.account.ConfigHome(), savedConfig)
+	saved := filepath.Join(p.caddy.runDir, p.account.ConfigDir(), savedConfig)
 	open, other := []site{{Route: project.Route{Host: "shop.test"}}}, []site{{Route: project.Route{Host: "blog.test"}}}
 	locked := []site{{Route: open[0].Route, isLocked: true}}
 	for _, round := range [][2][]site{{open, other}, {locked, locked}} {

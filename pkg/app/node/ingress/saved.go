@@ -27,7 +27,7 @@ func (p *proxy) forDisk(sites []site, members []member) []site {
 func (p *proxy) saveRoutes(sites []site, members []member, failure error) error {
 	config := render(p.forDisk(sites, members), p.account, forwardWithoutNoded, nil) // the next Caddy may be an older one
 	if failure == nil {
-		failure = p.caddy.save(p.account.ConfigHome(), config)
+		failure = p.caddy.save(p.account.ConfigDir(), config)
 	}
 	isOutdated := !bytes.Equal(config, p.caddy.saved)
 	if isOutdated && slices.ContainsFunc(sites, site.asksForPassword) {
@@ -43,14 +43,14 @@ func (p *proxy) forgetRoutes() {
 	if err != nil { // Caddy has not been found
 		return
 	}
-	defer func() { _ = root.Close() }()                   // it is only a directory
-	_ = root.Remove(p.account.ConfigHome() + savedConfig) // it may be missing
+	defer func() { _ = root.Close() }()                  // it is only a directory
+	_ = root.Remove(p.account.ConfigDir() + savedConfig) // it may be missing
 	p.caddy.saved = nil
 }
 
 // save writes the config with which Caddy starts, so that it serves before noded has reached the store, and
-// under a release that lacks this package. configHome is below runDir, where the container can make links.
-func (c *caddy) save(configHome string, config []byte) error {
+// under a release that lacks this package. configDir is below runDir, where the container can make links.
+func (c *caddy) save(configDir string, config []byte) error {
 	if bytes.Equal(config, c.saved) {
 		return nil
 	}
@@ -59,12 +59,12 @@ func (c *caddy) save(configHome string, config []byte) error {
 		return err
 	}
 	defer func() { _ = root.Close() }() // it is only a directory
-	if _, err := root.Lstat(configHome); err != nil {
-		if err := root.RemoveAll(path.Dir(configHome)); err != nil { // the files of other accounts
+	if _, err := root.Lstat(configDir); err != nil {
+		if err := root.RemoveAll(path.Dir(configDir)); err != nil { // the files of other accounts
 			return err
 		}
 	}
-	if err := replaceFile(root, configHome+savedConfig, config); err != nil {
+	if err := replaceFile(root, configDir+savedConfig, config); err != nil {
 		return err
 	}
 	c.saved = config
@@ -102,7 +102,7 @@ func (p *proxy) lastCertificate(ctx context.Context, r project.Route) string {
 	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
 	defer cancel()
 	_, _ = p.caddy.find(ctx, p.Root) // configure reports that
-	file, err := os.OpenInRoot(p.caddy.runDir, p.account.ConfigHome()+savedConfig)
+	file, err := os.OpenInRoot(p.caddy.runDir, p.account.ConfigDir()+savedConfig)
 	if err != nil {
 		return ""
 	}

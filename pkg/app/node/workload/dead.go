@@ -35,7 +35,7 @@ type Watch struct {
 	ofUnits    map[string]history        // by name
 	ofEngine   map[string]history        // by a container's ID
 	waitsSince map[string]time.Time      // for a secret, by unit
-	described  map[string]project.Member // by part or container
+	described  map[string]project.Member // by definition ID or container
 	groupUnits []string
 	owners     map[string]string // by unit, the group whose config alone has it
 	groupsRead time.Time         // the modification time of groupsFile
@@ -242,7 +242,7 @@ func (w *Watch) unitsOfGroups(text []byte) (units []string, owners map[string]st
 	byFile := plan.ReadUnitsByFile(os.DirFS(string(w.Root)))
 	for name, group := range groups {
 		own := byFile.Of(group.Record.Written)
-		isConfig := project.ParseShare(group.Digest).Document == group.Digest // an application is judged by its containers
+		isConfig := project.ParseAssignmentRef(group.Digest).Document == group.Digest // an application is judged by its containers
 		for _, unit := range own {
 			if slices.Contains(units, unit) {
 				delete(owners, unit)

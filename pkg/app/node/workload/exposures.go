@@ -15,7 +15,7 @@ import (
 // Its findings are warnings, so that the node stays healthy, also for a replica of that release. Package judge raises them.
 type Exposures struct {
 	Root  string
-	known map[string][]finding.Finding // by a group and its parts
+	known map[string][]finding.Finding // by a group and its definitions
 }
 
 // Find reads only the groups whose services have changed.
@@ -26,7 +26,7 @@ func (e *Exposures) Find() []finding.Finding {
 		a, _ := l.Assignment() // the census reports what is damaged
 		key := l.Group
 		for _, assigned := range a.Services {
-			key += " " + assigned.Part
+			key += " " + assigned.DefinitionID
 		}
 		found, isKnown := e.known[key]
 		if !isKnown {
@@ -50,7 +50,7 @@ func (e *Exposures) Find() []finding.Finding {
 func readExposures(l projectdir.Local, assigned []project.Assigned) (_ []finding.Finding, isComplete bool) {
 	var services []project.Service
 	for _, each := range assigned {
-		if s, err := l.Part(each.Part); err == nil {
+		if s, err := l.Definition(each.DefinitionID); err == nil {
 			services = append(services, s)
 		}
 	}

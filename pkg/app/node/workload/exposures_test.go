@@ -16,11 +16,11 @@ import (
 
 func TestANodeReportsAnExposureUntilADeployClosesIt(t *testing.T) {
 	e := Exposures{Root: t.TempDir()}
-	assign := func(group, part string, s project.Service) (lines []string) {
+	assign := func(group, definitionID string, s project.Service) (lines []string) {
 		plain, err := json.Marshal(s)
 		require.NoError(t, err)
-		require.NoError(t, projectdir.Local{Root: e.Root, Group: group}.StorePart(part, project.Pack(plain), nil))
-		text, err := json.Marshal(project.Assignment{Services: []project.Assigned{{Name: s.Name, Part: part}}})
+		require.NoError(t, projectdir.Local{Root: e.Root, Group: group}.StoreDefinition(definitionID, project.Pack(plain), nil))
+		text, err := json.Marshal(project.Assignment{Services: []project.Assigned{{Name: s.Name, DefinitionID: definitionID}}})
 		require.NoError(t, err)
 		file := filepath.Join(e.Root, project.AssignmentPath(group))
 		require.NoError(t, os.MkdirAll(filepath.Dir(file), 0o755))

@@ -30,7 +30,7 @@ func (n Node) Containers(ctx context.Context, name string) ([]string, error) {
 }
 
 // Replicated returns the project and the service that a name means, if that has several containers.
-func (n Node) Replicated(ctx context.Context, name string) (whole string, parts []string) {
+func (n Node) Replicated(ctx context.Context, name string) (whole string, services []string) {
 	all, _ := n.containers(ctx) // Containers reports both errors
 	found, _ := choose(all, name)
 	if len(found) < 2 {
@@ -47,10 +47,10 @@ func choose(all []container.Summary, name string) (found []container.Summary, er
 	}
 	var services []string
 	for _, c := range all {
-		whole, part := c.Labels[projectLabel], c.Labels[serviceLabel]
-		meant := part != "" && slices.Contains([]string{part, whole + "/" + part, whole + "-" + part}, name)
+		whole, service := c.Labels[projectLabel], c.Labels[serviceLabel]
+		meant := service != "" && slices.Contains([]string{service, whole + "/" + service, whole + "-" + service}, name)
 		if meant && c.Labels[oneOffLabel] != "True" {
-			found, services = append(found, c), append(services, whole+"/"+part)
+			found, services = append(found, c), append(services, whole+"/"+service)
 		}
 	}
 	slices.Sort(services)
@@ -123,7 +123,7 @@ func (n Node) isOfStoppedService(labels map[string]string) bool {
 		if assigned.Name != labels[serviceLabel] {
 			return false
 		}
-		s, err := l.Part(assigned.Part)
+		s, err := l.Definition(assigned.DefinitionID)
 		return err == nil && s.IsStopped()
 	})
 }

@@ -43,8 +43,8 @@ func (w *Watch) members(containers []container.InspectResponse) neighbours.Node 
 	for _, l := range projectdir.Locals(string(w.Root)) {
 		a, _ := l.Assignment() // the census reports what is damaged
 		for _, assigned := range a.Services {
-			all = append(all, describe(l.Group+"/"+assigned.Part, func() project.Member {
-				s, _ := l.Part(assigned.Part) // likewise
+			all = append(all, describe(l.Group+"/"+assigned.DefinitionID, func() project.Member {
+				s, _ := l.Definition(assigned.DefinitionID) // likewise
 				return s.Member(l.Group)
 			}))
 		}

@@ -161,8 +161,8 @@ func (n Node) Restart(ctx context.Context, s Set, settling Settling) error {
 	}
 	proof.Set = proof.With(guests)
 	return n.Drained(ctx, s, func() error {
-		for _, part := range []Set{s, guests} {
-			if err := n.restart(ctx, part); err != nil {
+		for _, subset := range []Set{s, guests} {
+			if err := n.restart(ctx, subset); err != nil {
 				return err
 			}
 		}

@@ -23,7 +23,7 @@ const startUp = 10 * time.Second
 
 // judgeRoutes takes a service that runs, and says whether the proxy for HTTPS can use it. The node's own
 // checks are silent about that during a trial.
-func (t trial) judgeRoutes(ctx context.Context, w condition.Want, facts condition.Facts, routes []project.Route) (_ project.State, problem string) {
+func (t pendingDeploy) judgeRoutes(ctx context.Context, w condition.Want, facts condition.Facts, routes []project.Route) (_ project.State, problem string) {
 	isOnTrial := t.changesService && !t.began.IsZero()
 	for _, c := range facts.Containers {
 		started := parseTime(c.State.StartedAt)
@@ -47,7 +47,7 @@ func (t trial) judgeRoutes(ctx context.Context, w condition.Want, facts conditio
 }
 
 // isCovered reports whether a service on trial has as many containers that serve as it should have.
-func (t trial) isCovered(ctx context.Context, w condition.Want, facts condition.Facts, routes []project.Route) bool {
+func (t pendingDeploy) isCovered(ctx context.Context, w condition.Want, facts condition.Facts, routes []project.Route) bool {
 	if t.began.IsZero() || w.Once {
 		return false
 	}
@@ -61,7 +61,7 @@ func (t trial) isCovered(ctx context.Context, w condition.Want, facts condition.
 }
 
 // listens takes any published port of a predecessor, whose routes may have been others.
-func (t trial) listens(ctx context.Context, c container.InspectResponse, routes []project.Route) bool {
+func (t pendingDeploy) listens(ctx context.Context, c container.InspectResponse, routes []project.Route) bool {
 	isClosed := func(r project.Route) bool { return checkRoute(ctx, c, r, false) != "" }
 	if !slices.ContainsFunc(routes, isClosed) {
 		return true

@@ -36,11 +36,11 @@ func (n Node) Vitals(ctx context.Context, group string) (all []project.Vitals, e
 	}
 	mounts := census.NewMounts()
 	for _, assigned := range a.Services {
-		s, err := l.Part(assigned.Part)
+		s, err := l.Definition(assigned.DefinitionID)
 		if err != nil {
 			return nil, fmt.Errorf("cannot read service %s: %w", assigned.Name, err)
 		}
-		w, t := census.WantOf(l, s, mounts), trial{began: began, changesService: assigned.Changed, isClosed: entrance.IsClosed(l)}
+		w, t := census.WantOf(l, s, mounts), pendingDeploy{began: began, changesService: assigned.Changed, isClosed: entrance.IsClosed(l)}
 		v := n.vitalsOf(w, facts, t)
 		if v.State == project.Running && w.Scale > 0 {
 			v.State, v.Problem = t.judgeRoutes(ctx, w, facts, s.Routes())
@@ -74,7 +74,7 @@ func lastRun(l projectdir.Local, migration string) (_ project.State, problem str
 	return project.Completed, ""
 }
 
-func (n Node) vitalsOf(w condition.Want, facts condition.Facts, t trial) project.Vitals {
+func (n Node) vitalsOf(w condition.Want, facts condition.Facts, t pendingDeploy) project.Vitals {
 	v := project.Vitals{Service: w.Service, Wanted: w.Scale}
 	findings := t.compare(w, facts)
 	for _, c := range facts.Containers {

@@ -24,7 +24,7 @@ func TestWhichExitIsDueToMemory(t *testing.T) {
 }
 
 func TestVitalsDuringADeploy(t *testing.T) {
-	n, deploy := Node{Root: local.Root(t.TempDir())}, trial{began: time.Unix(10, 0), changesService: true}
+	n, deploy := Node{Root: local.Root(t.TempDir())}, pendingDeploy{began: time.Unix(10, 0), changesService: true}
 	ran := func(from, to int64, code int) condition.Facts {
 		state := &container.State{Status: container.StateExited, ExitCode: code}
 		state.StartedAt, state.FinishedAt = time.Unix(from, 0).Format(time.RFC3339), time.Unix(to, 0).Format(time.RFC3339)
@@ -40,9 +40,9 @@ func TestVitalsDuringADeploy(t *testing.T) {
 		"a first migration":           {n.vitalsOf(migration, condition.Facts{}, deploy), project.Starting},
 		"the last deploy's migration": {n.vitalsOf(migration, ran(1, 2, 0), deploy), project.Starting},
 		"this deploy's migration":     {n.vitalsOf(migration, ran(11, 12, 0), deploy), project.Completed},
-		"a pruned migration":          {n.vitalsOf(migration, condition.Facts{}, trial{changesService: true}), project.Completed},
+		"a pruned migration":          {n.vitalsOf(migration, condition.Facts{}, pendingDeploy{changesService: true}), project.Completed},
 		"a replaced container":        {n.vitalsOf(web, ran(1, 12, 143), deploy), project.Starting},
-		"a restarted dependent":       {n.vitalsOf(stopped, ran(1, 12, 143), trial{began: deploy.began}), project.Starting},
+		"a restarted dependent":       {n.vitalsOf(stopped, ran(1, 12, 143), pendingDeploy{began: deploy.began}), project.Starting},
 		"a stop before the deploy":    {n.vitalsOf(stopped, ran(1, 2, 143), deploy), project.Failing},
 		"a successor's crash":         {n.vitalsOf(web, ran(11, 12, 1), deploy), project.Failing},
 	} {
@@ -66,7 +66,7 @@ func TestOnlyAPredecessorThatListensCoversAHandover(t *testing.T) {
 			},
 		}
 		facts := condition.Facts{Containers: []container.InspectResponse{c}}
-		return trial{began: time.Unix(10, 0)}.isCovered(t.Context(), condition.Want{Scale: scale}, facts, []project.Route{{Port: closed}})
+		return pendingDeploy{began: time.Unix(10, 0)}.isCovered(t.Context(), condition.Want{Scale: scale}, facts, []project.Route{{Port: closed}})
 	}
 	require.True(t, covers(1, address.Port(), 1))
 	require.False(t, covers(1, closed, 1), "its listener has died")

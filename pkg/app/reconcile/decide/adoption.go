@@ -83,7 +83,9 @@ func (p *adoptionPlanner) adopt() {
 func (p *adoptionPlanner) adoptService(s spec.Service, from string) {
 	theirs, found := p.facts.Donor.Data[s.Name]
 	own, run := p.record.Data[s.Name], p.record.Runs[s.Name]
-	abandoned := slices.IndexFunc(own.Places, func(place spec.Place) bool { return p.facts.Written[place.Location] && !theirs.Has(place.Location) })
+	abandoned := slices.IndexFunc(own.Places, func(place spec.MountedPlace) bool {
+		return p.facts.Written[place.Location] && !theirs.Has(place.Location)
+	})
 	switch {
 	case len(p.facts.Neighbours[from].Services) > 0 && !p.request.Preview: // a rename asks BEFORE it stops that group
 		p.report.refusef(s.Name, "cannot be taken from group %s, which the node still runs; 'appctl rm -p %[1]s' stops it, and keeps its data", from)
@@ -108,7 +110,7 @@ func (p *adoptionPlanner) adoptService(s spec.Service, from string) {
 		case isNamedByProject && mayHaveData && m.Location != place.Location:
 			p.record.Adopted[m.Location] = place
 			p.checkAdoptedDirectory(s, m, place)
-			p.report.warnf(s.Name, "uses %s for %s from now on, with the files that it has; do not delete that", place, m.Place)
+			p.report.warnf(s.Name, "uses %s for %s from now on, with the files that it has; do not delete that", place, m.MountedPlace)
 		}
 		p.record.Writers[place.Location] = p.facts.Donor.Writers[place.Location]
 	}
@@ -132,13 +134,13 @@ func (p *adoptionPlanner) adoptUnrecorded(s spec.Service, from string) {
 		place, found := p.counterpart(s, m, from)
 		if found && !isAdopted && place.Location != m.Location && !p.facts.Written[m.Location] {
 			p.record.Adopted[m.Location] = place
-			p.report.warnf(s.Name, "uses %s for %s from now on; do not delete that", place, m.Place)
+			p.report.warnf(s.Name, "uses %s for %s from now on; do not delete that", place, m.MountedPlace)
 		}
 	}
 }
 
 // counterpart returns what the donor has for a mount.
-func (p *adoptionPlanner) counterpart(s spec.Service, m spec.Mount, from string) (spec.Place, bool) {
+func (p *adoptionPlanner) counterpart(s spec.Service, m spec.Mount, from string) (spec.MountedPlace, bool) {
 	for _, place := range p.facts.Donor.Claims[s.Name].Places {
 		if m.Shipped != "" && s.Replicas == 0 && place.Target == m.Target {
 			return place, true
@@ -149,7 +151,7 @@ func (p *adoptionPlanner) counterpart(s spec.Service, m spec.Mount, from string)
 	}
 	key, isNamedByProject := strings.CutPrefix(m.Volume, p.facts.Local.Group+"_")
 	if !isNamedByProject {
-		return spec.Place{}, false
+		return spec.MountedPlace{}, false
 	}
 	name := from + "_" + key
 	location := spec.VolumeLocation(name, m.Subpath)
@@ -157,13 +159,13 @@ func (p *adoptionPlanner) counterpart(s spec.Service, m spec.Mount, from string)
 		return place, true
 	}
 	volume := p.facts.Volumes[name]
-	place := spec.Place{Target: m.Target, Source: volume.Mountpoint, Volume: name, Subpath: m.Subpath, Location: location}
+	place := spec.MountedPlace{Target: m.Target, Source: volume.Mountpoint, Volume: name, Subpath: m.Subpath, Location: location}
 	place.Path = path.Join(volume.Path, m.Subpath)
 	return place, volume.Project == from
 }
 
 // readDirectory is counterpart for a relative mount that only the node has files for, such as a library of music.
-func (p *adoptionPlanner) readDirectory(s spec.Service, m spec.Mount, from string) (spec.Place, bool) {
+func (p *adoptionPlanner) readDirectory(s spec.Service, m spec.Mount, from string) (spec.MountedPlace, bool) {
 	for location, place := range p.facts.Donor.Adopted {
 		if strings.HasSuffix(location, "/"+path.Join(from, project.FilesDir, m.Shipped)) {
 			return place, true
@@ -195,7 +197,7 @@ func (p *adoptionPlanner) forgetAdoptions() {
 		}
 		p.record.Runs[name], p.record.Data[name], p.record.Volumes[name] = state.Run{}, state.Data{}, state.Volumes{}
 		remaining := slices.Collect(maps.Values(p.record.Data))
-		maps.DeleteFunc(p.record.Adopted, func(_ string, place spec.Place) bool {
+		maps.DeleteFunc(p.record.Adopted, func(_ string, place spec.MountedPlace) bool {
 			return !slices.ContainsFunc(remaining, func(d state.Data) bool { return d.Has(place.Location) })
 		})
 	}

@@ -30,25 +30,25 @@ func (p *adoptionPlanner) checkNothingToAdopt(s spec.Service, from string) {
 func (p *adoptionPlanner) checkProjectMounts(s spec.Service) {
 	mounts := WithAdopted(p.facts.Request, *p.record, s).Mounts
 	for _, m := range mounts {
-		if m.Shipped == "" || !p.request.checks(s) || p.record.IsAdopted(m.Place) {
+		if m.Shipped == "" || !p.request.checks(s) || p.record.IsAdopted(m.MountedPlace) {
 			continue
 		}
 		if place, found := p.facts.ReadByDonor(s, m); found && p.facts.Unsent[place.Location] != "" {
 			p.report.refusef(s.Name, "would no longer see %s, which the project's %s lacks; mount %s by that absolute path, or copy its files into the project",
-				p.facts.Unsent[place.Location], m.Place, place.Source)
+				p.facts.Unsent[place.Location], m.MountedPlace, place.Source)
 		}
 		for _, location := range slices.Sorted(maps.Keys(p.record.Adopted)) {
 			rest, isInside := spec.Below(m.Location, location)
 			place := p.record.Adopted[location]
 			if isInside && rest != "" && !slices.ContainsFunc(mounts, func(other spec.Mount) bool { return other.Location == place.Location }) {
-				p.report.warnf(s.Name, "does not see the adopted %s in %s; if it needs that, give it a separate mount of %s", place, m.Place, spec.DescribeShipped(path.Join(m.Shipped, rest)))
+				p.report.warnf(s.Name, "does not see the adopted %s in %s; if it needs that, give it a separate mount of %s", place, m.MountedPlace, spec.DescribeShipped(path.Join(m.Shipped, rest)))
 			}
 		}
 	}
 }
 
 // checkAdoptedDirectory asks which side is right, because `docker compose up` has left no receipts to tell.
-func (p *adoptionPlanner) checkAdoptedDirectory(s spec.Service, m spec.Mount, place spec.Place) {
+func (p *adoptionPlanner) checkAdoptedDirectory(s spec.Service, m spec.Mount, place spec.MountedPlace) {
 	name := p.facts.Differing[place.Location]
 	isDecided := slices.ContainsFunc(p.request.Services, func(other spec.Service) bool {
 		return shipsFiles(other, m) && (other.Consent.KeepFiles || other.Consent.ReplaceFiles)
@@ -60,15 +60,15 @@ func (p *adoptionPlanner) checkAdoptedDirectory(s spec.Service, m spec.Mount, pl
 }
 
 // checkAdoptedFile is about a single file that the donor may have written, and that no delivery reaches.
-func (p *adoptionPlanner) checkAdoptedFile(s spec.Service, m spec.Mount, place spec.Place) {
+func (p *adoptionPlanner) checkAdoptedFile(s spec.Service, m spec.Mount, place spec.MountedPlace) {
 	const text = "has adopted the file %[1]s, and does not get the project's %[2]s; keep the node's with --keep-files %[3]s, " +
 		"or take the project's by mounting it with :ro and adding --empty-volumes %[3]s, which deletes nothing"
 	isEdited := s.Consent.Adopt == "" && slices.ContainsFunc(p.files.outdatedFiles(s), func(f state.FileMount) bool { return f.Source == m.Shipped })
 	if s.Consent.ReplaceFiles || isEdited && !s.Consent.KeepFiles {
-		p.report.refusef(s.Name, text, place, m.Place, s.Name)
+		p.report.refusef(s.Name, text, place, m.MountedPlace, s.Name)
 		return
 	}
-	p.report.warnf(s.Name, text, place, m.Place, s.Name)
+	p.report.warnf(s.Name, text, place, m.MountedPlace, s.Name)
 }
 
 // checkFormerProject is about a project of the group's name that is down. Only its volumes are left to tell of it.
@@ -81,7 +81,7 @@ func (p *adoptionPlanner) checkFormerProject(s spec.Service) {
 		startsEmpty := m.Shipped != "" && !m.ReadOnly && !p.facts.Written[m.Location]
 		if isFirstDeploy && findsVolumes && startsEmpty && s.Consent.Adopt == "" {
 			p.report.warnf(s.Name, "does not get the %s of the earlier Compose project whose volumes the node has; to keep that, run 'docker compose up' there and use --adopt %s",
-				m.Place, p.facts.Local.Group)
+				m.MountedPlace, p.facts.Local.Group)
 		}
 	}
 }

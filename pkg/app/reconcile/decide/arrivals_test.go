@@ -18,7 +18,7 @@ func restoreOf(present, next spec.Service) *state.Facts {
 	f := trialOf(next)
 	runs(f, present)
 	run := f.Record.Runs[present.Name]
-	run.Part = "present"
+	run.DefinitionID = "present"
 	f.Record.Runs[present.Name] = run
 	return f
 }
@@ -26,7 +26,7 @@ func restoreOf(present, next spec.Service) *state.Facts {
 // arrive does what a swap does, for the mount with an index.
 func arrive(f *state.Facts, index int) {
 	s := f.Services[0]
-	place := s.Mounts[index].Place
+	place := s.Mounts[index].MountedPlace
 	f.Containers, f.Written[place.Location] = nil, true
 	f.Record.NoteArrival(state.Arrival{Service: s.Name, Place: place, Location: place.Location, Revision: 2})
 }

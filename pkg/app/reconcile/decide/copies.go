@@ -15,7 +15,7 @@ func CheckApart(f *state.Facts, group string) error {
 	theirs := f.Neighbours[group].Record.Data
 	for _, s := range f.Services {
 		for _, place := range newPlanner(f).places.of(s) {
-			isShared := func(other spec.Place) bool {
+			isShared := func(other spec.MountedPlace) bool {
 				isWritten := !place.ReadOnly || !other.ReadOnly
 				return isWritten && !other.IsSystem && spec.Overlap(other.Path, place.Path)
 			}

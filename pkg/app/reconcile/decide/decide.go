@@ -1,6 +1,6 @@
 // Package decide decides what a node does to a project. It is a pure function of the facts that package observe has
 // collected: it does no I/O, has no clock, and leaves its arguments as they are. It runs on a node, in the helper
-// process. Packages execute, data and engine call it, and so do the verbs of package helper.
+// process. Packages execute and engine call it, and so do the verbs of package helper and the packages for backups.
 //
 // Every plan keeps these invariants. A trial that would break an invariant is refused, unless it has a consent. Any other
 // plan has nobody to ask, so it departs from the request, and says so in its notes.
@@ -177,9 +177,9 @@ func endOf(h state.Handover) Operation {
 // noteTrial records what worked before a trial. That outlasts a crash, and the turns that lead to one document.
 func (p *planner) noteTrial() {
 	last := p.record.Trial
-	next := state.Trial{Document: p.request.Document, Partial: p.request.Partial, Began: p.facts.Now, Healthy: health.Working(p.facts.Status)}
+	next := state.TrialRecord{Document: p.request.Document, Partial: p.request.Partial, Began: p.facts.Now, Healthy: health.Working(p.facts.Status)}
 	for _, s := range p.facts.Services {
-		next.Assignment += s.Part + " "
+		next.Assignment += s.DefinitionID + " "
 		next.MayChangeData = next.MayChangeData || s.Limits.MayChangeData // on another node
 	}
 	isAnother := last.Document != next.Document || last.Assignment != next.Assignment

@@ -59,15 +59,15 @@ func (g *diskGuard) draft(s spec.Service) datarecord.Service {
 }
 
 // placesOfData has only a target for an anonymous volume that does not exist yet.
-func (g *diskGuard) placesOfData(s spec.Service) []spec.Place {
-	places := state.Without(g.places.of(s), func(place spec.Place) bool { return place.ReadOnly })
+func (g *diskGuard) placesOfData(s spec.Service) []spec.MountedPlace {
+	places := state.Without(g.places.of(s), func(place spec.MountedPlace) bool { return place.ReadOnly })
 	for _, m := range s.Mounts {
 		if m.Kind == spec.Inherited && s.KeepsDataIn(m) {
-			places = append(places, m.Place)
+			places = append(places, m.MountedPlace)
 		}
 	}
 	seen := map[string]bool{}
-	return slices.DeleteFunc(places, func(place spec.Place) bool {
+	return slices.DeleteFunc(places, func(place spec.MountedPlace) bool {
 		isRepeated := seen[place.Target]
 		seen[place.Target] = true
 		return isRepeated
@@ -75,8 +75,8 @@ func (g *diskGuard) placesOfData(s spec.Service) []spec.Place {
 }
 
 // entryOf returns false for a file of the project that is only not marked read-only.
-func (g *diskGuard) entryOf(s spec.Service, place spec.Place) (_ datarecord.Place, isRecorded bool) {
-	entry := datarecord.Place{Name: s.DataName(place), Target: place.Target, State: datarecord.Present}
+func (g *diskGuard) entryOf(s spec.Service, place spec.MountedPlace) (_ datarecord.Entry, isRecorded bool) {
+	entry := datarecord.Entry{Name: s.DataName(place), Target: place.Target, State: datarecord.Present}
 	debt, isOwed := g.debtFor(s, entry)
 	entry.Path = g.pathOf(s, place, debt)
 	now := g.look(entry.Path)
@@ -97,7 +97,7 @@ func (g *diskGuard) entryOf(s spec.Service, place spec.Place) (_ datarecord.Plac
 
 // pathOf returns the path whose disk has a place, or "". For one of the engine's own volumes that is the directory of
 // them all, if the engine has a disk of its own, or has had one on this node or on the lost one.
-func (g *diskGuard) pathOf(s spec.Service, place spec.Place, debt datarecord.Place) string {
+func (g *diskGuard) pathOf(s spec.Service, place spec.MountedPlace, debt datarecord.Entry) string {
 	if _, isOfNode := g.facts.Disks[place.Path]; isOfNode {
 		return place.Path
 	}
@@ -105,10 +105,10 @@ func (g *diskGuard) pathOf(s spec.Service, place spec.Place, debt datarecord.Pla
 	if isBound := place.Volume == "" && place.Path != ""; isBound || dir == "" {
 		return ""
 	}
-	isOfEngine := func(p datarecord.Place) bool {
+	isOfEngine := func(p datarecord.Entry) bool {
 		return p.IsOnDataDisk() && p.MountPoint != g.facts.OwnDisk && spec.IsBelow(p.MountPoint, dir)
 	}
-	now := datarecord.Place{MountPoint: g.look(dir).MountPoint}
+	now := datarecord.Entry{MountPoint: g.look(dir).MountPoint}
 	if isOfEngine(now) || isOfEngine(g.facts.LastSeen(*g.record, s.Name, dir)) || debt.IsOwed() && isOfEngine(debt) {
 		return dir
 	}
@@ -116,7 +116,7 @@ func (g *diskGuard) pathOf(s spec.Service, place spec.Place, debt datarecord.Pla
 }
 
 // debtFor returns what is owed for a place: to the service, or to a service that has had the place under another name.
-func (g *diskGuard) debtFor(s spec.Service, entry datarecord.Place) (debt datarecord.Place, isOwed bool) {
+func (g *diskGuard) debtFor(s spec.Service, entry datarecord.Entry) (debt datarecord.Entry, isOwed bool) {
 	own := g.record.Data[s.Name].Service().Places
 	if at := slices.IndexFunc(own, entry.Is); at >= 0 {
 		return own[at], own[at].IsOwed()
@@ -140,7 +140,7 @@ func (g *diskGuard) debtsOfAbsent(service string) datarecord.Service {
 }
 
 // isFilled reports whether a move or a restore has brought data to a place or, in a preview, is about to.
-func (g *diskGuard) isFilled(s spec.Service, place spec.Place) bool {
+func (g *diskGuard) isFilled(s spec.Service, place spec.MountedPlace) bool {
 	return g.arrivals.expectsAll(s) || g.record.HasJustArrived(place.Location)
 }
 
@@ -150,10 +150,10 @@ func (g *diskGuard) isRestored(s spec.Service) bool {
 }
 
 // isPaidBySharer reports whether another service has got the data of the same loss for a place, and has started on it.
-func (g *diskGuard) isPaidBySharer(s spec.Service, place spec.Place) bool {
+func (g *diskGuard) isPaidBySharer(s spec.Service, place spec.MountedPlace) bool {
 	loss := g.record.Data[s.Name].Record.Loss
 	for _, d := range g.record.Data {
-		hasPlace := slices.ContainsFunc(d.Places, func(had spec.Place) bool { return !had.ReadOnly && spec.IsBelow(had.Location, place.Location) })
+		hasPlace := slices.ContainsFunc(d.Places, func(had spec.MountedPlace) bool { return !had.ReadOnly && spec.IsBelow(had.Location, place.Location) })
 		if hasPlace && loss != "" && d.Record.Loss == loss && !d.Record.Owes() {
 			return true
 		}
@@ -201,8 +201,8 @@ func (g *diskGuard) asFound(s spec.Service, draft datarecord.Service) datarecord
 func (g *diskGuard) payForAbsent(s spec.Service, next datarecord.Service) {
 	for owner := range g.facts.Debts {
 		theirs := g.debtsOfAbsent(owner)
-		left := state.Without(theirs.Places, func(debt datarecord.Place) bool {
-			return slices.ContainsFunc(next.Places, func(entry datarecord.Place) bool {
+		left := state.Without(theirs.Places, func(debt datarecord.Entry) bool {
+			return slices.ContainsFunc(next.Places, func(entry datarecord.Entry) bool {
 				_, wasOwed := g.debtFor(s, entry)
 				return wasOwed && debt.HasNameOf(entry)
 			})

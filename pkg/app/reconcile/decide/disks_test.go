@@ -23,7 +23,7 @@ func mounted(pairs ...string) map[string]datarecord.Disk {
 	return disks
 }
 
-func debtOf(places ...datarecord.Place) datarecord.Service {
+func debtOf(places ...datarecord.Entry) datarecord.Service {
 	for i := range places {
 		places[i].State = datarecord.Owed
 	}
@@ -34,7 +34,7 @@ func debtOf(places ...datarecord.Place) datarecord.Service {
 func restore(t *testing.T, f *state.Facts, name, target string) {
 	s, _ := f.Find(name)
 	m, _ := s.MountAt(target)
-	a := state.Arrival{Service: name, Place: m.Place, Location: m.Location, Revision: 3}
+	a := state.Arrival{Service: name, Place: m.MountedPlace, Location: m.Location, Revision: 3}
 	withoutServices := *f
 	withoutServices.Services = nil
 	p, err := Install(&withoutServices, []state.Arrival{a}, nil)
@@ -110,7 +110,7 @@ func TestNothingStartsOrSavesAServiceWhoseDataIsOwed(t *testing.T) {
 		"at another target": service("db", "/other=rows"), "without the mount": service("db"),
 	} {
 		f := trialOf(s)
-		f.Debts = datarecord.Group{"db": debtOf(datarecord.Place{Name: "the volume rows", Target: "/data"})}
+		f.Debts = datarecord.Group{"db": debtOf(datarecord.Entry{Name: "the volume rows", Target: "/data"})}
 		require.ErrorContains(t, planOf(t, f).Refusal(), text, name)
 		require.ErrorContains(t, CheckData(f, s), text, name)
 		_, err := OneOff(f, s.Name)
@@ -155,8 +155,8 @@ func TestARestorePaysOnlyForThePlacesThatItFills(t *testing.T) {
 		f := trialOf(service("db", "/data=rows", "/files=files"), service("worker", "/shared=rows"))
 		f.Services[1].Command = "work"
 		f.Debts = datarecord.Group{
-			"db":     debtOf(datarecord.Place{Name: "the volume rows", Target: "/data"}, datarecord.Place{Name: "the volume files", Target: "/files", IsOptional: isDump}),
-			"worker": debtOf(datarecord.Place{Name: "the volume rows", Target: "/shared"}),
+			"db":     debtOf(datarecord.Entry{Name: "the volume rows", Target: "/data"}, datarecord.Entry{Name: "the volume files", Target: "/files", IsOptional: isDump}),
+			"worker": debtOf(datarecord.Entry{Name: "the volume rows", Target: "/shared"}),
 		}
 		f.Record.NoteArrival(state.Arrival{Service: "db", Location: "volume:rows", Revision: 1})
 		require.ErrorContains(t, planOf(t, f).Refusal(), "is owed the volume rows and the volume files", "that is from before the loss")
@@ -179,7 +179,7 @@ func TestARestorePaysOnlyForThePlacesThatItFills(t *testing.T) {
 
 func TestOwedDataIsNotRestoredBelowAMissingDisk(t *testing.T) {
 	f := trialOf(service("db", "/data=/srv/disk/db"))
-	f.Debts = datarecord.Group{"db": debtOf(datarecord.Place{Name: "/srv/disk/db", Target: "/data", MountPoint: "/srv/disk"})}
+	f.Debts = datarecord.Group{"db": debtOf(datarecord.Entry{Name: "/srv/disk/db", Target: "/data", MountPoint: "/srv/disk"})}
 	f.Disks, f.Purpose = mounted("/srv/disk/db", "/"), spec.Boot
 	f.Record = planOf(t, f).Record
 	f.Purpose, f.Preview, f.Services[0].Consent.Arriving = spec.Trial, true, true
@@ -204,9 +204,9 @@ func TestAServiceDoesNotLeaveTheDataInItsContainer(t *testing.T) {
 }
 
 func TestARecoveryWaitsForItsDiskWhateverElseItDoes(t *testing.T) {
-	asItIs := datarecord.Place{Name: "/srv/disk/db", Target: "/var/lib/postgresql", MountPoint: "/srv/disk"}
-	redacted := datarecord.Place{Name: "[redacted]/db", Target: "/var/lib/[redacted]ql", MountPoint: "/srv/disk"}
-	for _, debt := range []datarecord.Place{asItIs, redacted} {
+	asItIs := datarecord.Entry{Name: "/srv/disk/db", Target: "/var/lib/postgresql", MountPoint: "/srv/disk"}
+	redacted := datarecord.Entry{Name: "[redacted]/db", Target: "/var/lib/[redacted]ql", MountPoint: "/srv/disk"}
+	for _, debt := range []datarecord.Entry{asItIs, redacted} {
 		for _, givesUpOther := range []bool{false, true} {
 			f := trialOf(service("db", "/var/lib/postgresql=/srv/disk/db", "/cache=cache"))
 			f.Debts = datarecord.Group{"db": debtOf(debt)}
@@ -271,7 +271,7 @@ func TestVolumesNeedTheDiskOfTheEngine(t *testing.T) {
 
 	for _, point := range []string{"/var", disk} {
 		f := on(point)
-		f.Debts = datarecord.Group{"db": debtOf(datarecord.Place{Name: "the volume rows", Target: "/data", MountPoint: disk})}
+		f.Debts = datarecord.Group{"db": debtOf(datarecord.Entry{Name: "the volume rows", Target: "/data", MountPoint: disk})}
 		f.Preview, f.Services[0].Consent.Arriving = true, true
 		require.Equal(t, point == disk, planOf(t, f).Refusal() == nil, point)
 	}

@@ -61,7 +61,7 @@ func (p *donorPlanner) findReturning() {
 }
 
 func (p *donorPlanner) isConverted(d state.Donor) bool {
-	return slices.ContainsFunc(p.record.Data[d.Service].Places, func(place spec.Place) bool {
+	return slices.ContainsFunc(p.record.Data[d.Service].Places, func(place spec.MountedPlace) bool {
 		return p.facts.Written[place.Location] && slices.ContainsFunc(p.record.Writers[place.Location], func(h state.History) bool {
 			return h.Service == d.Service && !h.Image.Is(d.Image) && !h.IsUntouched(p.facts.Stamps[place.Location])
 		})

@@ -63,7 +63,7 @@ func (g *fileGuard) treat(m state.FileMount) state.Treatment {
 func (g *fileGuard) receives(s spec.Service, m state.FileMount) bool {
 	return slices.ContainsFunc(s.VolumeEntries(), func(entry spec.VolumeEntry) bool {
 		mount, _ := s.MountAt(path.Clean(entry.Target)) // which may be an adopted directory
-		return entry.Source == spec.FilesPrefix+m.Source && g.arrivals.arrives(s, mount.Place)
+		return entry.Source == spec.FilesPrefix+m.Source && g.arrivals.arrives(s, mount.MountedPlace)
 	})
 }
 
@@ -76,7 +76,7 @@ func (g *fileGuard) outdatedFiles(s spec.Service) []state.FileMount {
 
 // changesWritableFiles reports whether a delivery writes to a mount that the service may be writing to.
 func (g *fileGuard) changesWritableFiles(s spec.Service) bool {
-	if s.Part != "" && g.record.KeptParts[s.Name] == s.Part && !s.Changed { // the kept definition has its files, and the facts are about the requested files
+	if s.DefinitionID != "" && g.record.KeptDefinitions[s.Name] == s.DefinitionID && !s.Changed { // the kept definition has its files, and the facts are about the requested files
 		return false
 	}
 	return slices.ContainsFunc(g.outdatedFiles(s), func(m state.FileMount) bool { return g.treat(m) == state.Update || g.treat(m) == state.Merge })

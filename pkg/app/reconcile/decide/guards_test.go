@@ -173,10 +173,10 @@ func TestOnlyAnotherImageThanTheOneInEffectIsAskedFor(t *testing.T) {
 }
 
 func TestAPlaceIsTheSameByItsPathOrByItsVolume(t *testing.T) {
-	for _, theirs := range []spec.Place{{Location: "volume:v", Path: "volume:v"}, {Location: "/volumes/v", Path: "/volumes/v"}} {
+	for _, theirs := range []spec.MountedPlace{{Location: "volume:v", Path: "volume:v"}, {Location: "/volumes/v", Path: "/volumes/v"}} {
 		f := trialOf(service("db", "/data=v"))
 		f.Services[0].Mounts[0].Path = "/volumes/v"
-		f.Others = state.Containers{{IsActive: true, Project: "other", Mounts: []spec.Place{theirs}}}
+		f.Others = state.Containers{{IsActive: true, Project: "other", Mounts: []spec.MountedPlace{theirs}}}
 		require.ErrorContains(t, planOf(t, f).Refusal(), "--share-data db")
 	}
 }
@@ -184,7 +184,7 @@ func TestAPlaceIsTheSameByItsPathOrByItsVolume(t *testing.T) {
 func TestATypoInATargetStartsNoServiceEmpty(t *testing.T) {
 	old := service("db", "/postgresql=v")
 	f := trialOf(service("db", "/postgres=v"))
-	f.Parts, f.Record.Runs["db"] = map[string]spec.Service{"old": old}, state.Run{Part: "old"}
+	f.Definitions, f.Record.Runs["db"] = map[string]spec.Service{"old": old}, state.Run{DefinitionID: "old"}
 	runs(f, old)
 	require.ErrorContains(t, planOf(t, f).Refusal(), "correct the path")
 	told, configured := f.Services[0], f.Services[0]
@@ -239,7 +239,7 @@ func TestAnUpgradeThatNeverStartedIsShownAgain(t *testing.T) {
 func TestATypoInATargetCanBeCorrected(t *testing.T) {
 	old := service("db", "/data=v", "/typo=v")
 	f := trialOf(service("db", "/data=v"))
-	f.Parts, f.Record.Runs["db"] = map[string]spec.Service{"old": old}, state.Run{Part: "old"}
+	f.Definitions, f.Record.Runs["db"] = map[string]spec.Service{"old": old}, state.Run{DefinitionID: "old"}
 	runs(f, old)
 	require.Empty(t, planOf(t, f).Problems)
 }

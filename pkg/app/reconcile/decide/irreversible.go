@@ -78,13 +78,13 @@ func (g *irreversibleGuard) mark(u *Update) {
 }
 
 // hasStartedOn reports whether a service's image is the last on a place. A history comes BEFORE its start, which may have failed.
-func (g *irreversibleGuard) hasStartedOn(s spec.Service, place spec.Place, h state.History) bool {
+func (g *irreversibleGuard) hasStartedOn(s spec.Service, place spec.MountedPlace, h state.History) bool {
 	isAsFound := h.IsUnproven && h.IsUntouched(g.facts.Stamps[place.Location]) && !h.Fits(s.Image)
 	return h.Image.Is(s.Image) && (!isAsFound || len(g.containers.activeOf(h.Service)) > 0)
 }
 
 // followsAnotherImage reports whether a service has last run another image, also under the name with which it had a place.
-func (g *irreversibleGuard) followsAnotherImage(s spec.Service, place spec.Place) bool {
+func (g *irreversibleGuard) followsAnotherImage(s spec.Service, place spec.MountedPlace) bool {
 	for name, run := range g.record.Runs {
 		isItself := name == s.Name || !g.request.Includes(name) && !run.IsMigration && g.record.Data[name].Has(place.Location)
 		if isItself && len(run.Images) > 0 && !run.Images[len(run.Images)-1].Is(s.Image) {

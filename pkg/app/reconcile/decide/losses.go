@@ -26,7 +26,7 @@ type lossGuard struct {
 
 // A loss is a place that a service would not find where it was.
 type loss struct {
-	spec.Place
+	spec.MountedPlace
 	owner string // the service that wrote it, which has another name after a rename
 }
 
@@ -71,14 +71,14 @@ func (g *lossGuard) refuseLosses(s spec.Service) {
 			continue
 		}
 		if m, _ := s.MountAt(l.Target); s.Consent.Adopt != "" && m.Shipped != "" && !m.ReadOnly && g.record.Data[s.Name].Has(l.Location) && !g.request.Preview {
-			g.report.refusef(s.Name, "has just written to %s, which had only the project's files; repeat the command, which then adopts that", l.Place)
+			g.report.refusef(s.Name, "has just written to %s, which had only the project's files; repeat the command, which then adopts that", l.MountedPlace)
 			continue
 		}
 		writer := "it"
 		if l.owner != s.Name {
 			writer = "service " + l.owner
 		}
-		g.report.refusef(s.Name, "would start without what %s wrote to %s, at %s; mount that there again, or give it up with --empty-volumes %s%s", writer, l.Place, l.Target, s.Name, g.wayToCopy(s, l))
+		g.report.refusef(s.Name, "would start without what %s wrote to %s, at %s; mount that there again, or give it up with --empty-volumes %s%s", writer, l.MountedPlace, l.Target, s.Name, g.wayToCopy(s, l))
 	}
 }
 
@@ -98,14 +98,14 @@ func (g *lossGuard) wayToCopy(s spec.Service, l loss) string {
 		copying = fmt.Sprintf("on the node 'docker run --rm -u 0 --volumes-from %s --entrypoint cp %.12s -a %s/. /new'", containers[0].Name, image, l.Target)
 	}
 	const format = "; to take the data along, first deploy service %s as it was, with %s added at /new, then run 'appctl stop -p %s %[1]s' and %[4]s, and deploy this file with that option"
-	return fmt.Sprintf(format, l.owner, next.Place, group, copying)
+	return fmt.Sprintf(format, l.owner, next.MountedPlace, group, copying)
 }
 
 // checkTargets is about data that a service still mounts, but at another path. If nothing tells its program of that, it
 // would start empty.
 func (g *lossGuard) checkTargets(s spec.Service) {
 	run := g.record.Runs[s.Name]
-	old, isKnown := g.facts.Parts[run.Part]
+	old, isKnown := g.facts.Definitions[run.DefinitionID]
 	keepsImage := len(run.Images) > 0 && run.Images[len(run.Images)-1].Is(s.Image)
 	isSameProgram := keepsImage && (isKnown && old.Settings == s.Settings || s.Consent.Adopt != "")
 	for _, place := range g.record.Data[s.Name].Places {
@@ -113,7 +113,7 @@ func (g *lossGuard) checkTargets(s spec.Service) {
 		_, keepsTarget := s.MountAt(place.Target)
 		switch {
 		case at < 0, keepsTarget, s.Once, s.Consent.EmptyVolumes, !g.places.isWritten(place), g.arrivals.isSuperseded(s, place):
-		case slices.ContainsFunc(g.record.Data[s.Name].Places, func(old spec.Place) bool {
+		case slices.ContainsFunc(g.record.Data[s.Name].Places, func(old spec.MountedPlace) bool {
 			return old.Location == place.Location && old.Target == s.Mounts[at].Target
 		}): // it had the data at both paths
 		case isSameProgram && !slices.Contains(s.NamedTargets, s.Mounts[at].Target):
@@ -138,11 +138,11 @@ func (g *lossGuard) keepData(s spec.Service) spec.Service {
 		if l.owner != s.Name {
 			g.renames.takeBack(s, l)
 		}
-		g.report.notef(s.Name, "keeps %s at %s, because it has data that a later revision wrote", l.Place, l.Target)
+		g.report.notef(s.Name, "keeps %s at %s, because it has data that a later revision wrote", l.MountedPlace, l.Target)
 		kept = append(kept, l.Target)
 		m, _ := s.MountAt(l.Target)
 		if m.Kind != spec.Inherited || l.Subpath != "" { // otherwise it inherits the place, as it will in every later plan
-			s = s.Redirect(l.Place)
+			s = s.Redirect(l.MountedPlace)
 		}
 	}
 	return s
@@ -153,11 +153,11 @@ func (g *lossGuard) giveUp(s spec.Service) {
 	own := g.record.Data[s.Name]
 	givenUp := map[string]bool{} // by location
 	for _, l := range g.unmounted(s) {
-		if !s.Consent.EmptyVolumes && !g.arrivals.isSuperseded(s, l.Place) {
+		if !s.Consent.EmptyVolumes && !g.arrivals.isSuperseded(s, l.MountedPlace) {
 			continue
 		}
-		if s.Consent.Arriving && g.arrivals.isNewcomer(s) && g.places.isWritten(l.Place) && !g.arrivals.isReplaced(s, l.Place) {
-			g.report.warnf(s.Name, "does not use %s, which it wrote when it last ran on this node; that stays as a leftover", l.Place)
+		if s.Consent.Arriving && g.arrivals.isNewcomer(s) && g.places.isWritten(l.MountedPlace) && !g.arrivals.isReplaced(s, l.MountedPlace) {
+			g.report.warnf(s.Name, "does not use %s, which it wrote when it last ran on this node; that stays as a leftover", l.MountedPlace)
 		}
 		givenUp[l.Location] = true
 		own.Targets = append(slices.Clone(own.Targets), l.Target)
@@ -168,7 +168,7 @@ func (g *lossGuard) giveUp(s spec.Service) {
 	g.record.Data[s.Name] = own
 	for owner, d := range g.record.Data {
 		mayBeIts := owner == s.Name || g.renames.wentEarlier(d) // it may have had another name
-		d.Places = state.Without(d.Places, func(place spec.Place) bool {
+		d.Places = state.Without(d.Places, func(place spec.MountedPlace) bool {
 			isLost := s.Consent.EmptyVolumes && slices.Contains(d.Deleted, place.Volume) && g.dependsOn(s, owner, place)
 			wasHandedOver := !g.request.Includes(owner) // a reverted rename leaves it under both names
 			return isLost || (mayBeIts || wasHandedOver) && givenUp[place.Location]
@@ -179,7 +179,7 @@ func (g *lossGuard) giveUp(s spec.Service) {
 
 // leftBehind returns the places that are losses if they have data.
 func (g *lossGuard) leftBehind(s spec.Service) []loss {
-	return slices.DeleteFunc(g.unmounted(s), func(l loss) bool { return g.arrivals.isSuperseded(s, l.Place) })
+	return slices.DeleteFunc(g.unmounted(s), func(l loss) bool { return g.arrivals.isSuperseded(s, l.MountedPlace) })
 }
 
 // unmounted returns the places that a service had, and that its next containers would not see.
@@ -187,7 +187,7 @@ func (g *lossGuard) unmounted(s spec.Service) []loss {
 	if s.Once { // the data that a migration changes belongs to another service
 		return nil
 	}
-	losses := slices.DeleteFunc(g.renames.lossesOfRename(s), func(l loss) bool { return g.renames.inherits(s, l.Place) })
+	losses := slices.DeleteFunc(g.renames.lossesOfRename(s), func(l loss) bool { return g.renames.inherits(s, l.MountedPlace) })
 	own := g.record.Data[s.Name]
 	for _, place := range own.Places {
 		if g.renames.comesBack(s) && g.continuesAnother(s, place.Target) {
@@ -214,7 +214,7 @@ func (g *lossGuard) continuesAnother(s spec.Service, target string) bool {
 
 // unreachable returns a place, or the parts of it, that a container with some mounts would not see.
 // before are the targets that its predecessor had.
-func unreachable(place spec.Place, before []string, mounts []spec.Mount) (lost []spec.Place) {
+func unreachable(place spec.MountedPlace, before []string, mounts []spec.Mount) (lost []spec.MountedPlace) {
 	over := spec.Service{Mounts: mounts}.MountOver(place.Target)
 	rest, _ := spec.Below(over.Target, place.Target)
 	isTakenOver := over.Target == place.Target && (over.Kind == spec.Inherited || over.Kind == spec.Borrowed)
@@ -223,7 +223,7 @@ func unreachable(place spec.Place, before []string, mounts []spec.Mount) (lost [
 		if hasMoved && over.Target != place.Target {
 			return nil
 		}
-		return []spec.Place{place}
+		return []spec.MountedPlace{place}
 	}
 	for _, m := range mounts {
 		rest, isInside := spec.Below(place.Target, m.Target)
@@ -258,7 +258,7 @@ func (g *lossGuard) lostVolume(s spec.Service) string {
 }
 
 // mayLack reports whether a service may start although a place has lost its data.
-func (g *lossGuard) mayLack(s spec.Service, place spec.Place) bool {
+func (g *lossGuard) mayLack(s spec.Service, place spec.MountedPlace) bool {
 	if g.request.Preview {
 		return s.Consent.EmptyVolumes || g.arrivals.isReplaced(s, place)
 	}
@@ -268,7 +268,7 @@ func (g *lossGuard) mayLack(s spec.Service, place spec.Place) bool {
 }
 
 // dependsOn reports whether a service would mount a volume, and its data was in there. With a device it is elsewhere, or in memory.
-func (g *lossGuard) dependsOn(s spec.Service, owner string, place spec.Place) bool {
+func (g *lossGuard) dependsOn(s spec.Service, owner string, place spec.MountedPlace) bool {
 	if slices.ContainsFunc(s.Volumes, func(v spec.Resource) bool { return v.Name == place.Volume && v.Options["device"] != "" }) {
 		return false
 	}
@@ -282,7 +282,7 @@ func (g *lossGuard) dependsOn(s spec.Service, owner string, place spec.Place) bo
 // Confirm takes the facts from AFTER an update's containers have stopped. It fails if the service has written, since the
 // plan was made, to what the update would replace or leave, or if another project has claimed the same places.
 // The error completes the sentence "service NAME ...".
-func Confirm(f *state.Facts, s spec.Service, claims ...spec.Place) error {
+func Confirm(f *state.Facts, s spec.Service, claims ...spec.MountedPlace) error {
 	p := newPlanner(f)
 	for _, place := range claims {
 		p.sharing.checkForeignWriters(s, place)

@@ -37,7 +37,7 @@ func TestWhatAContainerWouldNoLongerSee(t *testing.T) {
 	} {
 		wanted := service("db", strings.Fields(mounts)...).Mounts
 		var lost []string
-		for _, p := range unreachable(mountOf("/a/data=v").Place, []string{"/a/data/old"}, wanted) {
+		for _, p := range unreachable(mountOf("/a/data=v").MountedPlace, []string{"/a/data/old"}, wanted) {
 			lost = append(lost, p.Target)
 		}
 		require.Equal(t, want, strings.Join(lost, " "), mounts)
@@ -45,7 +45,7 @@ func TestWhatAContainerWouldNoLongerSee(t *testing.T) {
 }
 
 func TestWhichServiceSucceedsOneThatGoes(t *testing.T) {
-	places, ran := []spec.Place{mountOf("/data=old").Place}, []string{"/data"}
+	places, ran := []spec.MountedPlace{mountOf("/data=old").MountedPlace}, []string{"/data"}
 	for name, c := range map[string]struct {
 		own, old   state.Data
 		mount      string
@@ -107,7 +107,7 @@ func TestWhoMayStartWithoutADeletedVolume(t *testing.T) {
 		s := service(cmp.Or(c.name, "db"), cmp.Or(c.mount, "/data=v"))
 		s.Consent, s.PerNode, s.Completes, s.Volumes = c.consent, c.perNode, c.completes, []spec.Resource{c.volume}
 		f := trialOf(s)
-		f.Record.Data["db"] = state.Data{Places: []spec.Place{mountOf("/data=v").Place}, ArrivedFor: c.arrivedFor}
+		f.Record.Data["db"] = state.Data{Places: []spec.MountedPlace{mountOf("/data=v").MountedPlace}, ArrivedFor: c.arrivedFor}
 		f.Record.NoteDeleted(nil)
 		f.Preview = c.preview
 		f.Written["volume:v"] = c.restored
@@ -171,11 +171,11 @@ func TestWhoLeavesNothingBehind(t *testing.T) {
 		"one that takes another's data":  {mount: "/data=current", leaves: true},
 		"one that comes back to neither": {mount: "/data=other", hasLeft: true, leaves: true},
 	} {
-		s, first := service("db", c.mount), mountOf("/data=first").Place
+		s, first := service("db", c.mount), mountOf("/data=first").MountedPlace
 		s.Once, s.Mounts[0].Kind = c.once, c.kind
 		f := trialOf(s)
 		runs(f, service("store", "/data=current"))
-		f.Record.Data["db"], f.Record.Runs["db"] = state.Data{Places: []spec.Place{first}, Targets: []string{"/data"}}, state.Run{HasLeft: c.hasLeft}
+		f.Record.Data["db"], f.Record.Runs["db"] = state.Data{Places: []spec.MountedPlace{first}, Targets: []string{"/data"}}, state.Run{HasLeft: c.hasLeft}
 		require.Equal(t, c.leaves, slices.Contains(newPlanner(f).losses.leftBehind(s), loss{first, "db"}), name)
 	}
 }

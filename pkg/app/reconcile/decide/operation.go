@@ -69,12 +69,12 @@ type Update struct {
 	Stop state.Containers // because they could write to what the update replaces or leaves
 	// Confirms says that Confirm must then agree, which also decides about the service's files.
 	Confirms bool
-	Claims   []spec.Place     // that no other project may have begun to write to
-	Trace    string           // for state.Trial
-	Remove   state.Containers // the containers that get no successors
-	Inherit  state.Volumes    // what each replica gets at its anonymous targets
-	Revive   []string         // the numbers of the replicas that have such mounts, and no container
-	Force    bool             // replaces also the containers that Compose finds up to date
+	Claims   []spec.MountedPlace // that no other project may have begun to write to
+	Trace    string              // for state.TrialRecord
+	Remove   state.Containers    // the containers that get no successors
+	Inherit  state.Volumes       // what each replica gets at its anonymous targets
+	Revive   []string            // the numbers of the replicas that have such mounts, and no container
+	Force    bool                // replaces also the containers that Compose finds up to date
 	Order    spec.Order
 	// ChangesWriter says that another image starts on the service's data, which is stamped first.
 	ChangesWriter bool
@@ -127,15 +127,15 @@ type (
 	// SetHold stores a hold. The zero value ends it.
 	SetHold struct{ project.Hold }
 	// SetJournal stores the journal.
-	SetJournal struct{ state.Journal }
+	SetJournal struct{ state.OperationJournal }
 	// Swap makes the journal's swaps, and records its arrivals. It cannot be undone, but it keeps what it replaces.
-	Swap struct{ state.Journal }
+	Swap struct{ state.OperationJournal }
 )
 
 // The operations of a transaction, in their order.
 type (
 	// PrepareSavepoint does what TakeSavepoint can do while the services run.
-	PrepareSavepoint struct{ Places []spec.Place }
+	PrepareSavepoint struct{ Places []spec.MountedPlace }
 	// Begin finds out what the old version serves, and records the transaction.
 	Begin struct{ state.Transaction }
 	// Drain waits for the jobs that run, and then refuses new clients.

@@ -36,10 +36,10 @@ type placeFinder struct {
 }
 
 // of returns the places that a service's next containers will have, as far as they exist or have names.
-func (f *placeFinder) of(s spec.Service) (places []spec.Place) {
+func (f *placeFinder) of(s spec.Service) (places []spec.MountedPlace) {
 	for _, m := range s.Mounts {
 		if m.Kind == spec.Named && !m.IsSystem {
-			places = append(places, m.Place)
+			places = append(places, m.MountedPlace)
 		}
 		if m.Kind != spec.Inherited {
 			continue
@@ -53,7 +53,7 @@ func (f *placeFinder) of(s spec.Service) (places []spec.Place) {
 	return places
 }
 
-func (f *placeFinder) isWritten(place spec.Place) bool { return f.facts.Written[place.Location] }
+func (f *placeFinder) isWritten(place spec.MountedPlace) bool { return f.facts.Written[place.Location] }
 
 // inheritance returns what a replica should find at its anonymous targets.
 func (f *placeFinder) inheritance(s spec.Service, number string) (mounts []mount.Mount) {
@@ -78,9 +78,9 @@ func (f *placeFinder) inheritance(s spec.Service, number string) (mounts []mount
 
 // inheritedByName returns what an earlier revision has mounted at an anonymous target. Compose hands that on too.
 // While it is empty, the service gets its own last anonymous volume instead, unless its definition has started on it already.
-func (f *placeFinder) inheritedByName(s spec.Service, target string) (spec.Place, bool) {
-	if slices.ContainsFunc(s.Redirected, func(kept spec.Place) bool { return kept.Target == target }) {
-		return spec.Place{}, false
+func (f *placeFinder) inheritedByName(s spec.Service, target string) (spec.MountedPlace, bool) {
+	if slices.ContainsFunc(s.Redirected, func(kept spec.MountedPlace) bool { return kept.Target == target }) {
+		return spec.MountedPlace{}, false
 	}
 	for _, old := range f.record.Data[s.Name].Places {
 		if old.Target != target || old.IsAnonymous() {
@@ -95,7 +95,7 @@ func (f *placeFinder) inheritedByName(s spec.Service, target string) (spec.Place
 			return old, true
 		}
 	}
-	return spec.Place{}, false
+	return spec.MountedPlace{}, false
 }
 
 // staysEmpty reports whether a place has no data, and can get none before the next plan.
@@ -105,7 +105,7 @@ func (f *placeFinder) staysEmpty(l loss) bool {
 	}
 	writers := f.containers.activeOf(l.owner)
 	if len(writers) == 0 { // the owner may run under another name
-		writers = f.containers.remaining.Active().Where(func(c *state.Container) bool { return writes(c.Mounts, l.Place) })
+		writers = f.containers.remaining.Active().Where(func(c *state.Container) bool { return writes(c.Mounts, l.MountedPlace) })
 	}
 	return len(writers) == 0 || f.stops.awaitsStop(writers)
 }

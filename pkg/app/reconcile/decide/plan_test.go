@@ -21,17 +21,17 @@ import (
 func mountOf(text string) spec.Mount {
 	text, readOnly := strings.CutSuffix(text, ":ro")
 	target, source, _ := strings.Cut(text, "=")
-	p := spec.Place{Target: target, ReadOnly: readOnly}
+	p := spec.MountedPlace{Target: target, ReadOnly: readOnly}
 	switch {
 	case source == "":
-		return spec.Mount{Place: p, Kind: spec.Inherited}
+		return spec.Mount{MountedPlace: p, Kind: spec.Inherited}
 	case path.IsAbs(source):
 		p.Source, p.Location = source, source
 	default:
 		p.Volume, p.Location = source, "volume:"+source
 	}
 	p.Path = p.Location
-	return spec.Mount{Place: p}
+	return spec.Mount{MountedPlace: p}
 }
 
 func service(name string, mounts ...string) spec.Service {
@@ -54,7 +54,7 @@ func containerOf(f *state.Facts, name string, s spec.Service) *state.Container {
 	id := name + "-" + s.Name + "-1"
 	c := &state.Container{ID: id, Name: id, Project: name, Service: s.Name, Number: "1", ConfigHash: "old", Image: s.Image, HasStarted: true, IsActive: true, Condition: condition.Healthy}
 	for _, m := range s.Mounts {
-		c.Mounts, c.Targets, f.Written[m.Location] = append(c.Mounts, m.Place), append(c.Targets, m.Target), true
+		c.Mounts, c.Targets, f.Written[m.Location] = append(c.Mounts, m.MountedPlace), append(c.Targets, m.Target), true
 	}
 	return c
 }
@@ -145,15 +145,15 @@ func TestWhatCanFailHarmlesslyComesFirst(t *testing.T) {
 
 func TestARevertKeepsTheDefinitionThatWorksWithTheNewImage(t *testing.T) {
 	old, next := service("db", "/data=v"), service("db", "/data=v")
-	old.Part, next.Part, next.Image = "old", "next", spec.Image{Name: "app:2", ID: "2"}
+	old.DefinitionID, next.DefinitionID, next.Image = "old", "next", spec.Image{Name: "app:2", ID: "2"}
 	for now, want := range map[condition.Condition]string{condition.Healthy: "next", condition.Exited: "old"} {
 		f := trialOf(old)
-		f.Purpose, f.Parts = spec.Revert, map[string]spec.Service{"next": next}
-		f.Record.Runs["db"] = state.Run{Part: "next", ConfigHash: "old", Images: []spec.Image{old.Image}}
+		f.Purpose, f.Definitions = spec.Revert, map[string]spec.Service{"next": next}
+		f.Record.Runs["db"] = state.Run{DefinitionID: "next", ConfigHash: "old", Images: []spec.Image{old.Image}}
 		runs(f, next).Condition = now
 		got := planOf(t, f).Services[0]
 		require.Equal(t, next.Image, got.Image)
-		require.Equal(t, want, got.Part)
+		require.Equal(t, want, got.DefinitionID)
 		_, err := Evict(f, nil, "move")
 		require.ErrorContains(t, err, "keeps the image app:2")
 	}

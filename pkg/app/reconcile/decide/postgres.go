@@ -75,7 +75,7 @@ func (g *postgresGuard) hasMovedMount(service string) bool {
 }
 
 // postgresIn returns the versions of the data in some places that can be written to, and the first place that has any.
-func (g *postgresGuard) postgresIn(places []spec.Place) (first spec.Place, versions []string) {
+func (g *postgresGuard) postgresIn(places []spec.MountedPlace) (first spec.MountedPlace, versions []string) {
 	for _, place := range places {
 		if len(versions) == 0 {
 			first = place

@@ -42,9 +42,9 @@ func (g *preparationGuard) notePreparations() {
 // planFirstStart takes the update of a service that a trial changes.
 func (g *preparationGuard) planFirstStart(u *Update) {
 	s := u.Service
-	isWritten := slices.ContainsFunc(g.places.of(s), func(place spec.Place) bool { return !place.ReadOnly && g.facts.Written[place.Location] })
+	isWritten := slices.ContainsFunc(g.places.of(s), func(place spec.MountedPlace) bool { return !place.ReadOnly && g.facts.Written[place.Location] })
 	running := g.renames.predecessors(s).Active()
-	isNew := slices.ContainsFunc(g.places.of(s), func(place spec.Place) bool { // a predecessor may fill its own places as it stops
+	isNew := slices.ContainsFunc(g.places.of(s), func(place spec.MountedPlace) bool { // a predecessor may fill its own places as it stops
 		return !place.ReadOnly && !slices.ContainsFunc(running, func(c *state.Container) bool { return writes(c.Mounts, place) })
 	})
 	goesOn := slices.ContainsFunc(running, g.migrations.isInitialising)

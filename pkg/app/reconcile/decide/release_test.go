@@ -35,7 +35,7 @@ func TestAJournalIsOfATurnUntilTheHoldHasEnded(t *testing.T) {
 	f.Journal.IsOfTurn = true
 	p, err := Release(f)
 	require.NoError(t, err)
-	require.Equal(t, []Operation{SetJournal{state.Journal{IsOfTurn: true}}, SetHold{}, SetJournal{}}, p.Prepare[2:])
+	require.Equal(t, []Operation{SetJournal{state.OperationJournal{IsOfTurn: true}}, SetHold{}, SetJournal{}}, p.Prepare[2:])
 }
 
 func TestAVolumeThatTwoDepartingServicesShareHasOneSuccessor(t *testing.T) {

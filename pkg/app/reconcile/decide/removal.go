@@ -93,7 +93,7 @@ func (p *removalPlanner) checkClients(removed string) {
 		return slices.ContainsFunc(s.Dependencies, func(d spec.Dependency) bool { return d.Name == removed })
 	}
 	for _, s := range p.request.Services {
-		old := p.facts.Parts[p.record.Runs[s.Name].Part]
+		old := p.facts.Definitions[p.record.Runs[s.Name].DefinitionID]
 		if p.request.changes(s) && dependsOnIt(old) && !dependsOnIt(s) && old.Digest == s.Digest {
 			p.report.warnf(s.Name, "has depended on service %s, which is removed, and keeps its settings; make sure that they no longer name that host", removed)
 		}
@@ -113,7 +113,7 @@ func (p *removalPlanner) takeDown() {
 	if p.migrations.outlastsMigrations() {
 		return
 	}
-	clear(p.record.KeptParts)
+	clear(p.record.KeptDefinitions)
 	for _, n := range p.facts.Networks {
 		neighbour, isOfGroup := p.facts.Neighbours[n.Project]
 		isOrphan := isOfGroup && len(neighbour.Services) == 0 && !neighbour.IsUnreadable

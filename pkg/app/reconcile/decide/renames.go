@@ -26,7 +26,7 @@ func (f *renameFinder) isOtherName(s spec.Service, c *state.Container) bool {
 		return false
 	}
 	wasRenamed := f.record.Data[c.Service].Succeeds == s.Name || f.record.Data[s.Name].Succeeds == c.Service
-	return wasRenamed || slices.ContainsFunc(f.places.of(s), func(place spec.Place) bool { return !place.ReadOnly && writes(c.Mounts, place) })
+	return wasRenamed || slices.ContainsFunc(f.places.of(s), func(place spec.MountedPlace) bool { return !place.ReadOnly && writes(c.Mounts, place) })
 }
 
 // predecessors returns the containers whose place a service's next containers take, under either name of a rename.
@@ -61,7 +61,7 @@ func (f *renameFinder) lossesOfRename(s spec.Service) (losses []loss) {
 }
 
 // inherits reports whether a service's next containers get an anonymous volume without naming it.
-func (f *renameFinder) inherits(s spec.Service, place spec.Place) bool {
+func (f *renameFinder) inherits(s spec.Service, place spec.MountedPlace) bool {
 	m, _ := s.MountAt(place.Target)
 	return place.IsAnonymous() && m.Kind == spec.Inherited && state.Data{Places: f.places.of(s)}.Has(place.Location)
 }
@@ -75,10 +75,10 @@ func (f *renameFinder) inheritVolumes(s spec.Service) {
 		isAmbiguous := slices.ContainsFunc(renames, func(other loss) bool {
 			return other.Target == l.Target && other.owner != l.owner && !f.record.Data[l.owner].Has(other.Location)
 		})
-		isTaken := slices.ContainsFunc(f.request.Services, func(other spec.Service) bool { return f.inherits(other, l.Place) })
+		isTaken := slices.ContainsFunc(f.request.Services, func(other spec.Service) bool { return f.inherits(other, l.MountedPlace) })
 		if l.IsAnonymous() && m.Kind == spec.Inherited && isSameProgram && !isAmbiguous && !isTaken {
 			f.handOverVolumes(f.record.Volumes[l.owner], s.Name, l.Target)
-			f.report.warnf(s.Name, "takes over %s at %s from service %s; to start without it, add --empty-volumes %s", l.Place, l.Target, l.owner, s.Name)
+			f.report.warnf(s.Name, "takes over %s at %s from service %s; to start without it, add --empty-volumes %s", l.MountedPlace, l.Target, l.owner, s.Name)
 		}
 	}
 }
@@ -86,7 +86,7 @@ func (f *renameFinder) inheritVolumes(s spec.Service) {
 func (f *renameFinder) handOverVolumes(from state.Volumes, to, target string) {
 	for number := range from {
 		if name := from.At(number, target); name != "" {
-			f.record.Volumes[to] = f.record.Volumes[to].With(number, spec.Place{Target: target, Volume: name})
+			f.record.Volumes[to] = f.record.Volumes[to].With(number, spec.MountedPlace{Target: target, Volume: name})
 		}
 	}
 }
@@ -97,7 +97,7 @@ func (f *renameFinder) takeBack(s spec.Service, l loss) {
 		f.handOverVolumes(f.record.Volumes[l.owner], s.Name, l.Target)
 	}
 	own := f.record.Data[s.Name]
-	own.Places = append(state.Without(own.Places, func(had spec.Place) bool { return had.Target == l.Target }), l.Place)
+	own.Places = append(state.Without(own.Places, func(had spec.MountedPlace) bool { return had.Target == l.Target }), l.MountedPlace)
 	f.record.Data[s.Name] = own
 }
 
@@ -119,7 +119,7 @@ func (f *renameFinder) yieldVolumes(s spec.Service) {
 		for number, mounts := range volumes {
 			volumes[number] = state.Without(mounts, func(m mount.Mount) bool { return m.Source == place.Volume })
 		}
-		own.Places = state.Without(own.Places, func(had spec.Place) bool { return had.Volume == place.Volume })
+		own.Places = state.Without(own.Places, func(had spec.MountedPlace) bool { return had.Volume == place.Volume })
 		f.record.Volumes[s.Name], f.record.Data[s.Name] = volumes, own
 	}
 }

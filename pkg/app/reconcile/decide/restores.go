@@ -83,7 +83,7 @@ func Undo(f *state.Facts, service string, revision int, asideOf func(path string
 	return undo, nil
 }
 
-func exchanged(restores map[string]state.Restore) (places []spec.Place) {
+func exchanged(restores map[string]state.Restore) (places []spec.MountedPlace) {
 	for _, r := range restores {
 		for _, e := range r.Exchanges {
 			place := e.Arrival.Place
@@ -139,7 +139,7 @@ func (p *restorePlanner) exchangesData() bool {
 }
 
 // advanceRestore adds to a journal what the request means for the last restore of a service.
-func (p *restorePlanner) advanceRestore(name string, journal *state.Journal) {
+func (p *restorePlanner) advanceRestore(name string, journal *state.OperationJournal) {
 	r := p.record.Restores[name]
 	isItsTurn := p.request.isTurnOf(name, r)
 	isReverted := p.request.goesBack() && slices.Contains(r.Reverts, p.request.Document)
@@ -179,11 +179,11 @@ func Revive(f *state.Facts, before state.Containers) (Plan, error) {
 }
 
 // Vacate is Pause for work INSIDE some data. It also holds the services that could write there but do not run now.
-func Vacate(f *state.Facts, places []spec.Place) (Plan, error) {
+func Vacate(f *state.Facts, places []spec.MountedPlace) (Plan, error) {
 	var idle []string
 	for _, s := range f.Services {
 		for _, m := range s.Mounts {
-			if !m.ReadOnly && slices.ContainsFunc(places, func(place spec.Place) bool { return reaches(m.Place, place) }) {
+			if !m.ReadOnly && slices.ContainsFunc(places, func(place spec.MountedPlace) bool { return reaches(m.MountedPlace, place) }) {
 				idle = append(idle, s.Name)
 			}
 		}

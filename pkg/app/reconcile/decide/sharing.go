@@ -21,7 +21,7 @@ type sharingGuard struct {
 
 // A use is a mount of another project.
 type use struct {
-	spec.Place
+	spec.MountedPlace
 	user string // for people
 }
 
@@ -54,21 +54,23 @@ func (g *sharingGuard) foreignUses(adopted string) (uses []use) {
 }
 
 // newlyWritten returns the places that a service begins to write to without a consent.
-func (g *sharingGuard) newlyWritten(s spec.Service) []spec.Place {
+func (g *sharingGuard) newlyWritten(s spec.Service) []spec.MountedPlace {
 	hasArrived := g.record.Data[s.Name].ArrivedFor != 0 && !g.request.Preview // the preview of the move has asked
 	if !g.request.changes(s) || s.Consent.ShareData || hasArrived {
 		return nil
 	}
-	return slices.DeleteFunc(g.places.of(s), func(place spec.Place) bool { return place.ReadOnly || g.facts.Record.Claims[s.Name].Covers(place) })
+	return slices.DeleteFunc(g.places.of(s), func(place spec.MountedPlace) bool {
+		return place.ReadOnly || g.facts.Record.Claims[s.Name].Covers(place)
+	})
 }
 
-func (g *sharingGuard) writersOf(place spec.Place) state.Containers {
+func (g *sharingGuard) writersOf(place spec.MountedPlace) state.Containers {
 	return g.facts.Containers.Where(func(c *state.Container) bool { return writes(c.Mounts, place) })
 }
 
 // newToGroup returns the places of newlyWritten that no other service of the group writes to either.
-func (g *sharingGuard) newToGroup(s spec.Service) []spec.Place {
-	return slices.DeleteFunc(g.newlyWritten(s), func(place spec.Place) bool { return len(g.writersOf(place)) > 0 })
+func (g *sharingGuard) newToGroup(s spec.Service) []spec.MountedPlace {
+	return slices.DeleteFunc(g.newlyWritten(s), func(place spec.MountedPlace) bool { return len(g.writersOf(place)) > 0 })
 }
 
 func (g *sharingGuard) checkWriters(s spec.Service) {
@@ -94,7 +96,7 @@ func (g *sharingGuard) checkWriters(s spec.Service) {
 // checkReplicas is about the places that all containers of a service have in common. Two databases on one place lose writes.
 func (g *sharingGuard) checkReplicas(s spec.Service) {
 	before := len(g.facts.Containers.Of(s.Name))
-	if old, isKnown := g.facts.Parts[g.record.Runs[s.Name].Part]; isKnown {
+	if old, isKnown := g.facts.Definitions[g.record.Runs[s.Name].DefinitionID]; isKnown {
 		before = old.Replicas
 	}
 	if !g.request.changes(s) || s.Replicas < 2 || before > 1 || s.Consent.ShareData || len(s.Data) == 0 {
@@ -119,21 +121,21 @@ func (g *sharingGuard) noteClaims() {
 		g.record.Claims[name] = claim
 	}
 	for _, s := range g.request.Services {
-		places := slices.DeleteFunc(g.places.of(s), func(place spec.Place) bool { return place.ReadOnly || place.IsAnonymous() })
+		places := slices.DeleteFunc(g.places.of(s), func(place spec.MountedPlace) bool { return place.ReadOnly || place.IsAnonymous() })
 		delete(g.record.Claims, s.Name)
 		if len(places) > 0 {
-			g.record.Claims[s.Name] = state.Claim{Places: places}
+			g.record.Claims[s.Name] = state.WriteClaim{Places: places}
 		}
 	}
 }
 
 // writes reports whether any of the given mounts can write to all of a place.
-func writes(mounts []spec.Place, place spec.Place) bool {
-	return slices.ContainsFunc(mounts, func(m spec.Place) bool { return !m.ReadOnly && !m.IsSystem && spec.IsBelow(m.Path, place.Path) })
+func writes(mounts []spec.MountedPlace, place spec.MountedPlace) bool {
+	return slices.ContainsFunc(mounts, func(m spec.MountedPlace) bool { return !m.ReadOnly && !m.IsSystem && spec.IsBelow(m.Path, place.Path) })
 }
 
 // checkForeignWriters only warns of a directory inside or around another project's directory, as a file manager has it.
-func (g *sharingGuard) checkForeignWriters(s spec.Service, place spec.Place) {
+func (g *sharingGuard) checkForeignWriters(s spec.Service, place spec.MountedPlace) {
 	isSame := func(u use) bool { return u.Path == place.Path || u.Location == place.Location } // a volume gets its path when it is created
 	others := slices.DeleteFunc(g.foreignUses(s.Consent.Adopt), func(u use) bool { return u.ReadOnly || !isSame(u) && !spec.Overlap(u.Path, place.Path) })
 	same := slices.IndexFunc(others, isSame)
@@ -141,7 +143,7 @@ func (g *sharingGuard) checkForeignWriters(s spec.Service, place spec.Place) {
 	case same >= 0:
 		g.report.refusef(s.Name, "would write to %s, as %s does; use another name or path, mount it with :ro, or allow both with --share-data %s", place, others[same].user, s.Name)
 	case len(others) > 0:
-		g.report.warnf(s.Name, "can write to %s, and %s to %s, which overlap", place, others[0].user, others[0].Place)
+		g.report.warnf(s.Name, "can write to %s, and %s to %s, which overlap", place, others[0].user, others[0].MountedPlace)
 	}
 }
 
@@ -166,7 +168,7 @@ func (g *sharingGuard) checkReaders() {
 	}
 }
 
-func (g *sharingGuard) refuseSplit(writer spec.Service, old spec.Place) {
+func (g *sharingGuard) refuseSplit(writer spec.Service, old spec.MountedPlace) {
 	for _, c := range g.containers.remaining {
 		reader, stays := g.request.Find(c.Service)
 		if !stays || reader.Name == writer.Name || reader.Consent.SplitData || !reader.Changed && !writer.Changed {
@@ -178,14 +180,14 @@ func (g *sharingGuard) refuseSplit(writer spec.Service, old spec.Place) {
 			if !didRead || !goesOn || next.Kind != spec.Named {
 				continue
 			}
-			if !slices.ContainsFunc(g.places.of(writer), func(place spec.Place) bool { return spec.Overlap(place.Path, next.Path) }) {
+			if !slices.ContainsFunc(g.places.of(writer), func(place spec.MountedPlace) bool { return spec.Overlap(place.Path, next.Path) }) {
 				g.report.refusef(reader.Name, "would no longer see at %s what service %s writes; give both the same mount, or separate them with --split-data %s", had.Target, writer.Name, reader.Name)
 			}
 		}
 	}
 }
 
-func (g *sharingGuard) refuseForeignReaders(writer string, place spec.Place) {
+func (g *sharingGuard) refuseForeignReaders(writer string, place spec.MountedPlace) {
 	for _, u := range g.foreignUses("") {
 		if u.ReadOnly && spec.IsBelow(place.Path, u.Path) {
 			g.report.refusef(writer, "would leave %s, which %s reads; change or stop that first, or separate them with --split-data %s", place, u.user, writer)
@@ -221,7 +223,7 @@ func (g *sharingGuard) followWriters(requested []spec.Service) {
 				for _, m := range reader.Mounts {
 					if m.ReadOnly && m.Location == asked.Location {
 						got.Target, got.ReadOnly = m.Target, true
-						g.request.Services[j] = g.request.Services[j].Redirect(got.Place)
+						g.request.Services[j] = g.request.Services[j].Redirect(got.MountedPlace)
 					}
 				}
 			}

@@ -68,10 +68,10 @@ func (w *stepWriter) describeData(s spec.Service) (all []project.Data) {
 }
 
 // describe names a place as a definition of its service names the mount at that target.
-func (w *stepWriter) describe(s spec.Service, place spec.Place) project.Data {
+func (w *stepWriter) describe(s spec.Service, place spec.MountedPlace) project.Data {
 	named := place
 	if m, isMounted := s.MountAt(place.Target); isMounted && (m.Kind == spec.Named || m.Kind == spec.Inherited) {
-		named = m.Place
+		named = m.MountedPlace
 	}
 	d := project.Data{Name: s.DataName(named), Target: place.Target, ReadOnly: place.ReadOnly, Written: w.places.isWritten(place)}
 	if name := s.DataName(place); name != d.Name {
@@ -85,14 +85,14 @@ func (w *stepWriter) describeLeft(service string) (all []project.Data) {
 	if !w.request.Preview || w.request.Leaving[service].Arriving {
 		return nil
 	}
-	left := state.Without(w.facts.Record.Data[service].Places, func(place spec.Place) bool {
+	left := state.Without(w.facts.Record.Data[service].Places, func(place spec.MountedPlace) bool {
 		return slices.ContainsFunc(w.request.Services, func(s spec.Service) bool { return writes(w.places.of(s), place) })
 	})
 	if s, stays := w.request.Find(service); stays {
 		left = nil
 		for _, l := range newPlanner(w.facts).losses.leftBehind(s) {
 			if l.owner == service {
-				left = append(left, l.Place)
+				left = append(left, l.MountedPlace)
 			}
 		}
 	}

@@ -125,9 +125,9 @@ func (p *transactionPlanner) rollBack(except []state.Exchange) {
 	} else {
 		p.record.Transaction.Step = state.RollingBack
 	}
-	var places []spec.Place
+	var places []spec.MountedPlace
 	for _, name := range t.Paths {
-		places = append(places, spec.Place{Path: name})
+		places = append(places, spec.MountedPlace{Path: name})
 	}
 	var doomed state.Containers
 	own := slices.Concat(p.containers.remaining, p.facts.Others.Where(p.containers.isOwn))
@@ -274,7 +274,7 @@ func (p *transactionPlanner) begin() {
 
 // stopping returns the containers that stop for the savepoint, with each client before its server. Some unchanged servers
 // start again before the new version, which may not wait for them.
-func (p *transactionPlanner) stopping(t state.Transaction, places []spec.Place) (all, servers state.Containers) {
+func (p *transactionPlanner) stopping(t state.Transaction, places []spec.MountedPlace) (all, servers state.Containers) {
 	users := usersOf(p.facts.Containers, places)
 	all = p.facts.Containers.Active().Where(func(c *state.Container) bool { return !p.request.Includes(c.Service) })
 	for _, s := range p.clientsFirst() {
@@ -319,14 +319,14 @@ func (p *transactionPlanner) workers(changed []string) (names []string) {
 }
 
 // data returns the places that the application can write to, as far as they exist.
-func (p *transactionPlanner) data() []spec.Place {
-	byPath := map[string]spec.Place{}
+func (p *transactionPlanner) data() []spec.MountedPlace {
+	byPath := map[string]spec.MountedPlace{}
 	for _, s := range p.request.Services {
 		for _, place := range p.dataOf(s) {
 			byPath[place.Path] = place
 		}
 	}
-	var all []spec.Place
+	var all []spec.MountedPlace
 	for _, name := range slices.Sorted(maps.Keys(byPath)) {
 		all = append(all, byPath[name])
 	}
@@ -335,11 +335,11 @@ func (p *transactionPlanner) data() []spec.Place {
 
 // dataOf leaves out a config that is just not marked read-only, so that its service need not stop. Neither does an unchanged
 // Redis that saves nothing, whose keys a stop would lose.
-func (p *transactionPlanner) dataOf(s spec.Service) []spec.Place {
+func (p *transactionPlanner) dataOf(s spec.Service) []spec.MountedPlace {
 	if storage := s.RedisStorage(); storage != nil && storage.IsCache() && !p.request.changes(s) {
 		return nil
 	}
-	return state.Without(p.places.of(s), func(place spec.Place) bool {
+	return state.Without(p.places.of(s), func(place spec.MountedPlace) bool {
 		isConfig := len(s.Data) == 0 && !p.request.changes(s) && !p.facts.Written[place.Location]
 		return place.ReadOnly || !path.IsAbs(place.Path) || isConfig
 	})
@@ -367,8 +367,8 @@ func (p *transactionPlanner) obstacle(s spec.Service) string {
 	}
 	for _, group := range slices.Sorted(maps.Keys(p.facts.Neighbours)) { // whose jobs have no container between their runs
 		for _, claim := range p.facts.Neighbours[group].Record.Claims {
-			at := slices.IndexFunc(places, func(place spec.Place) bool {
-				return !claim.HasEnded && slices.ContainsFunc(claim.Places, func(theirs spec.Place) bool { return reaches(theirs, place) })
+			at := slices.IndexFunc(places, func(place spec.MountedPlace) bool {
+				return !claim.HasEnded && slices.ContainsFunc(claim.Places, func(theirs spec.MountedPlace) bool { return reaches(theirs, place) })
 			})
 			if at >= 0 {
 				return fmt.Sprintf("shares %s with the application %s", places[at], group)

@@ -12,7 +12,7 @@ import (
 	"github.com/corebox-os/corebox/pkg/model/project"
 )
 
-// This file plans a node's side of moves, backups and restores. Package data copies the bytes between these plans.
+// This file plans a node's side of moves, backups and restores. Package session copies the bytes between these plans.
 
 // ErrHeld completes the sentence "service NAME ...".
 var ErrHeld = errors.New("is stopped while its data is copied")
@@ -23,16 +23,16 @@ type BusyError struct{ error }
 // A user is a container that has some data mounted, or is in the network namespace of a container that writes to the data.
 type user struct {
 	*state.Container
-	place           spec.Place
+	place           spec.MountedPlace
 	writes, isGuest bool
 }
 
 // usersOf returns the oldest user first.
-func usersOf(containers state.Containers, places []spec.Place) (users []user) {
+func usersOf(containers state.Containers, places []spec.MountedPlace) (users []user) {
 	for _, c := range slices.Backward(containers) { // a guest is younger than its host
 		u := user{Container: c}
 		for _, m := range c.Mounts {
-			at := slices.IndexFunc(places, func(place spec.Place) bool { return reaches(m, place) })
+			at := slices.IndexFunc(places, func(place spec.MountedPlace) bool { return reaches(m, place) })
 			if at >= 0 && !u.writes {
 				u.place, u.writes = places[at], !m.ReadOnly
 			}
@@ -45,7 +45,7 @@ func usersOf(containers state.Containers, places []spec.Place) (users []user) {
 	return users
 }
 
-func reaches(m, place spec.Place) bool {
+func reaches(m, place spec.MountedPlace) bool {
 	writesAround := !m.ReadOnly && !m.IsSystem && place.Volume == "" && spec.IsBelow(m.Path, place.Path)
 	sameVolume := m.Volume != "" && m.Volume == place.Volume
 	return spec.IsBelow(place.Path, m.Path) || writesAround || sameVolume
@@ -56,7 +56,7 @@ func (u user) inTheWay() error {
 }
 
 // forTransfer fails unless only the group's services use some data. With withReaders, other projects may read it.
-func forTransfer(f *state.Facts, places []spec.Place, withReaders bool) (*planner, error) {
+func forTransfer(f *state.Facts, places []spec.MountedPlace, withReaders bool) (*planner, error) {
 	if err := cmp.Or(f.Hold.Unreadable, f.Unreadable); err != nil {
 		return nil, err
 	}
@@ -79,11 +79,11 @@ func forTransfer(f *state.Facts, places []spec.Place, withReaders bool) (*planne
 }
 
 // Pause stops the containers that write to some data, until Release.
-func Pause(f *state.Facts, places []spec.Place) (Plan, error) {
+func Pause(f *state.Facts, places []spec.MountedPlace) (Plan, error) {
 	return pause(f, places, project.Hold{})
 }
 
-func pause(f *state.Facts, places []spec.Place, hold project.Hold) (Plan, error) {
+func pause(f *state.Facts, places []spec.MountedPlace, hold project.Hold) (Plan, error) {
 	p, err := forTransfer(f, places, true)
 	if err != nil {
 		return Plan{}, err
@@ -107,7 +107,7 @@ func pause(f *state.Facts, places []spec.Place, hold project.Hold) (Plan, error)
 }
 
 // Evict holds the requested services for a move of their data. Only noded ends that hold.
-func Evict(f *state.Facts, places []spec.Place, move string) (Plan, error) {
+func Evict(f *state.Facts, places []spec.MountedPlace, move string) (Plan, error) {
 	for _, u := range usersOf(f.Containers.Active(), places) {
 		if u.writes && !f.Includes(u.Service) {
 			return Plan{}, u.inTheWay()
@@ -144,7 +144,7 @@ func (p *holdPlanner) evict(hold project.Hold) {
 // Install replaces all of some data or none of it, even after a power cut. The next turn or repair starts the services that use it.
 func Install(f *state.Facts, arrivals []state.Arrival, swaps []state.Swap) (Plan, error) {
 	var hold project.Hold
-	var places []spec.Place
+	var places []spec.MountedPlace
 	for _, a := range arrivals {
 		hold.Services, places = append(hold.Services, a.Service), append(places, a.Place)
 	}
@@ -186,19 +186,19 @@ func Release(f *state.Facts) (Plan, error) {
 	return p.plan(), nil
 }
 
-func (p *holdPlanner) release(journal state.Journal, hold project.Hold) {
+func (p *holdPlanner) release(journal state.OperationJournal, hold project.Hold) {
 	var stopped state.Containers
 	for _, id := range journal.Stopped {
 		if c := p.containers.remaining.Find(id); c != nil {
 			stopped = append(stopped, c)
 		}
 	}
-	p.ops.prepare = append(p.ops.prepare, Swap{journal}, Resume{stopped}, SetJournal{state.Journal{Staging: journal.Staging, IsOfTurn: journal.IsOfTurn}})
+	p.ops.prepare = append(p.ops.prepare, Swap{journal}, Resume{stopped}, SetJournal{state.OperationJournal{Staging: journal.Staging, IsOfTurn: journal.IsOfTurn}})
 	if hold.Move == "" {
 		p.ops.prepare = append(p.ops.prepare, SetHold{})
 	}
 	if journal.IsOfTurn {
-		p.ops.prepare = append(p.ops.prepare, SetJournal{state.Journal{Staging: journal.Staging}})
+		p.ops.prepare = append(p.ops.prepare, SetJournal{state.OperationJournal{Staging: journal.Staging}})
 	}
 }
 
@@ -231,7 +231,7 @@ func CheckArrival(f *state.Facts) error {
 }
 
 // Writers returns each of the given containers that can write to some data.
-func Writers(containers state.Containers, places []spec.Place) (writers state.Containers) {
+func Writers(containers state.Containers, places []spec.MountedPlace) (writers state.Containers) {
 	for _, u := range usersOf(containers, places) {
 		if u.writes {
 			writers = append(writers, u.Container)

@@ -16,7 +16,7 @@ func TestDataIsReplacedOnlyBetweenItsJournalAndTheEndOfItsHold(t *testing.T) {
 	db := runs(f, service("db", "/data=v"))
 	runs(f, service("web"))
 	f.Journal.Staging = []string{"staging"}
-	whole := state.Journal{Staging: f.Journal.Staging, Swaps: []state.Swap{{Staged: "staged"}}, Arrivals: []state.Arrival{{Service: "job", Place: db.Mounts[0]}}}
+	whole := state.OperationJournal{Staging: f.Journal.Staging, Swaps: []state.Swap{{Staged: "staged"}}, Arrivals: []state.Arrival{{Service: "job", Place: db.Mounts[0]}}}
 	hold := project.Hold{Services: []string{"job", "db"}}
 	eviction := []Operation{SetHold{hold}, Remove{state.Containers{db}}}
 	end := []Operation{Swap{whole}, Resume{}, SetJournal{f.Journal}, SetHold{}}
@@ -53,7 +53,7 @@ func TestAJobDoesNotSucceedADatabaseThatLeavesItsNode(t *testing.T) {
 
 func TestAMountPointIsAlsoKeptFromWritersThatDoNotRun(t *testing.T) {
 	f := trialOf(service("job", "/data=v"), service("web"))
-	p, err := Vacate(f, []spec.Place{f.Services[0].Mounts[0].Place})
+	p, err := Vacate(f, []spec.MountedPlace{f.Services[0].Mounts[0].MountedPlace})
 	require.NoError(t, err)
 	require.Contains(t, p.Prepare, SetHold{project.Hold{Services: []string{"job"}}})
 }

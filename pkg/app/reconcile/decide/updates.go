@@ -162,7 +162,7 @@ func hasFinding(status state.Status, s spec.Service, kind condition.Kind) bool {
 // service has may have had data or standbys too.
 func (p *updatePlanner) orderOf(s spec.Service) spec.Order {
 	own := p.containers.remaining.Of(s.Name)
-	hadData := slices.ContainsFunc(p.facts.Record.Data[s.Name].Places, func(place spec.Place) bool {
+	hadData := slices.ContainsFunc(p.facts.Record.Data[s.Name].Places, func(place spec.MountedPlace) bool {
 		isOfNode := place.Volume == "" && place.Shipped == "" && project.IsSystemPath(place.Source)
 		return !place.ReadOnly && !isOfNode
 	})

@@ -29,7 +29,7 @@ type upgradeGuard struct {
 func (g *upgradeGuard) isProxy() bool { return g.facts.Local.Group == project.ProxyGroup }
 
 // historyOf finds no history for a place that the service only reads.
-func (g *upgradeGuard) historyOf(s spec.Service, place spec.Place) (state.History, bool) {
+func (g *upgradeGuard) historyOf(s spec.Service, place spec.MountedPlace) (state.History, bool) {
 	if place.ReadOnly || s.Once || g.isProxy() || g.request.Preview && g.arrivals.arrives(s, place) { // an arrival ends the history
 		return state.History{}, false
 	}
@@ -55,7 +55,7 @@ func (g *upgradeGuard) doubtFailedImages() {
 }
 
 // laterWriter returns the image that has written some of a service's data since the service's own image ran.
-func (g *upgradeGuard) laterWriter(s spec.Service) (writer spec.Image, written spec.Place, found bool) {
+func (g *upgradeGuard) laterWriter(s spec.Service) (writer spec.Image, written spec.MountedPlace, found bool) {
 	if !g.hasRun(s.Image) { // it is the later image itself
 		return writer, written, false
 	}
@@ -116,7 +116,7 @@ func (g *upgradeGuard) guardImage(s spec.Service) spec.Service {
 	switch {
 	case isAskedFor:
 	case !found:
-		delete(g.record.KeptParts, s.Name)
+		delete(g.record.KeptDefinitions, s.Name)
 	case isRedefined:
 		g.report.refusef(s.Name, "would go back to an earlier image, although %s has written to %s; %s %s", writer.Name, place, waysOn, s.Name)
 	default:
@@ -134,7 +134,7 @@ func (g *upgradeGuard) checkOutdatedVolumes(s spec.Service) {
 		if !old.IsAnonymous() || !g.facts.Written[old.Location] || current.Has(old.Location) || s.Once {
 			continue
 		}
-		at := slices.IndexFunc(current.Places, func(since spec.Place) bool {
+		at := slices.IndexFunc(current.Places, func(since spec.MountedPlace) bool {
 			return since.Target != old.Target && spec.Overlap(since.Target, old.Target) && !since.ReadOnly && g.facts.Written[since.Location]
 		})
 		const outdated = "%s back at %s, which lacks what it has written to %s since"
@@ -151,16 +151,16 @@ func (g *upgradeGuard) checkOutdatedVolumes(s spec.Service) {
 // withImage keeps the whole definition that has worked with an image, which may need other settings than the
 // earlier image. If there is no such definition, all but the image is reverted.
 func (g *upgradeGuard) withImage(s spec.Service, image spec.Image) spec.Service {
-	s.InPlaceOf = s.Part
-	candidates := []string{g.record.KeptParts[s.Name]}
+	s.InPlaceOf = s.DefinitionID
+	candidates := []string{g.record.KeptDefinitions[s.Name]}
 	if g.comparison.isRecorded(s) && slices.Contains(health.Working(g.facts.Status), s.Name) {
-		candidates = append(candidates, g.record.Runs[s.Name].Part)
+		candidates = append(candidates, g.record.Runs[s.Name].DefinitionID)
 	}
 	for _, id := range candidates {
-		kept, exists := g.facts.Parts[id]
+		kept, exists := g.facts.Definitions[id]
 		if exists && kept.Image.Is(image) && fitsInPlaceOf(kept, s) {
-			g.record.KeptParts[s.Name] = id
-			kept.Balanced, kept.InPlaceOf = s.Balanced, s.Part
+			g.record.KeptDefinitions[s.Name] = id
+			kept.Balanced, kept.InPlaceOf = s.Balanced, s.DefinitionID
 			return g.losses.keepData(WithAdopted(g.facts.Request, *g.record, kept))
 		}
 	}

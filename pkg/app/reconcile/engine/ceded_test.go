@@ -22,7 +22,7 @@ func (s site) arrive(one spec.Service, isOfProject bool, files map[string]string
 	}
 	record := s.observe(spec.Request{}).Record
 	entry := one.VolumeEntries()[0]
-	place := spec.Place{Target: entry.Target, Source: s.l.Path(project.FilesDir, strings.TrimPrefix(entry.Source, spec.FilesPrefix))}
+	place := spec.MountedPlace{Target: entry.Target, Source: s.l.Path(project.FilesDir, strings.TrimPrefix(entry.Source, spec.FilesPrefix))}
 	record.NoteArrival(state.Arrival{Service: "db", Place: place, Location: observe.RealPath(place.Source), Revision: 2, IsOfProject: isOfProject})
 	require.NoError(s.t, record.Save(s.l))
 	one.Consent = project.Consent{Arriving: true, Revision: 2}

@@ -44,17 +44,17 @@ func (e *Engine) Define(ctx context.Context, r spec.Request, keptNetworks []stat
 }
 
 func (e *Engine) setStandIn(s spec.Service) error {
-	if s.Part == "" {
+	if s.DefinitionID == "" {
 		return nil
 	}
 	if s.InPlaceOf == "" {
-		return e.Local.SetStandIn(s.Part, nil)
+		return e.Local.SetStandIn(s.DefinitionID, nil)
 	}
-	part, err := e.Local.Part(s.Part)
+	definition, err := e.Local.Definition(s.DefinitionID)
 	if err != nil {
 		return err
 	}
-	return e.Local.SetStandIn(s.InPlaceOf, s.StandIn(part))
+	return e.Local.SetStandIn(s.InPlaceOf, s.StandIn(definition))
 }
 
 func (e *Engine) Undefine() error { return os.RemoveAll(e.Local.Path(spec.ComposeFile)) }

@@ -18,7 +18,7 @@ func (e *Engine) Save(r state.Record) error { return r.Save(e.Local) }
 
 func (e *Engine) SetHold(h project.Hold) error { return e.Local.SetHold(h) }
 
-func (e *Engine) SetJournal(j state.Journal) (err error) {
+func (e *Engine) SetJournal(j state.OperationJournal) (err error) {
 	j.Swaps, err = asRenames(j.Swaps)
 	if err != nil {
 		return err

@@ -1,7 +1,7 @@
 // Package engine is the execute.Host of a real node: boxd, Compose's library and the disk. It also has the locks that
 // keep a project's commands apart. It decides nothing.
 //
-// It runs on a node, in the helper process. Packages application, command, data and database call it.
+// It runs on a node, in the helper process. Package helper and the packages for backups call it.
 package engine
 
 import (

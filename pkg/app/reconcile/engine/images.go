@@ -30,9 +30,9 @@ func (e *Engine) RemoveImage(ctx context.Context, name string) error {
 func otherUser(own projectdir.Local, image string) string {
 	isSame := func(other project.Image) bool { return spec.Image{Name: image}.Is(spec.Image{Name: other.Pinned}) }
 	for _, l := range projectdir.Locals(own.Root) {
-		entries, _ := os.ReadDir(l.PartPath("")) // a group may have none
+		entries, _ := os.ReadDir(l.DefinitionPath("")) // a group may have none
 		for _, entry := range entries {
-			s, err := l.Part(entry.Name())
+			s, err := l.Definition(entry.Name())
 			if l != own && err == nil && slices.ContainsFunc(s.Images, isSame) {
 				return l.Group
 			}

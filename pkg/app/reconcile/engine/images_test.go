@@ -13,8 +13,8 @@ import (
 func TestAnImageStaysForADeployThatHasOnlyPulledIt(t *testing.T) {
 	root := t.TempDir()
 	shop, blog := projectdir.Local{Root: root, Group: "shop"}, projectdir.Local{Root: root, Group: "blog"}
-	part := project.Pack(spec.Encode(project.Service{Images: []project.Image{{Pinned: "web:2@sha256:1"}}}))
-	require.NoError(t, blog.StorePart("web", part, nil))
+	plain := project.Pack(spec.Encode(project.Service{Images: []project.Image{{Pinned: "web:2@sha256:1"}}}))
+	require.NoError(t, blog.StoreDefinition("web", plain, nil))
 	require.Equal(t, "blog", otherUser(shop, "web:latest@sha256:1"))
 	require.Empty(t, otherUser(shop, "web:2@sha256:2"))
 	require.Empty(t, otherUser(blog, "web:2@sha256:1"))

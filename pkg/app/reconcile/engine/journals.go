@@ -22,7 +22,7 @@ func (e *Engine) SettleJournals(ctx context.Context, c *state.Container) error {
 	return nil
 }
 
-func (e *Engine) settle(ctx context.Context, c *state.Container, m spec.Place) error {
+func (e *Engine) settle(ctx context.Context, c *state.Container, m spec.MountedPlace) error {
 	file, err := e.MountedFile(ctx, m.Path)
 	if err != nil {
 		return err

@@ -42,10 +42,10 @@ func db(words ...string) spec.Service {
 			s.Files = append(s.Files, project.File{Path: "project/" + name, Mode: 0o644, Data: []byte(content)})
 			continue
 		}
-		parts := strings.Split(word, ":")
-		entries = append(entries, spec.VolumeEntry{Type: "bind", Source: spec.FilesPrefix + "project/" + parts[0], Target: parts[1], ReadOnly: len(parts) > 2})
-		if filepath.Ext(parts[0]) == "" {
-			s.Files = append(s.Files, project.File{Path: "project/" + parts[0], Mode: fs.ModeDir | 0o755})
+		fields := strings.Split(word, ":")
+		entries = append(entries, spec.VolumeEntry{Type: "bind", Source: spec.FilesPrefix + "project/" + fields[0], Target: fields[1], ReadOnly: len(fields) > 2})
+		if filepath.Ext(fields[0]) == "" {
+			s.Files = append(s.Files, project.File{Path: "project/" + fields[0], Mode: fs.ModeDir | 0o755})
 		}
 	}
 	projecttest.Set(s.Service, "volumes", spec.Encode(entries))
@@ -104,7 +104,7 @@ func (s site) carryOut(p decide.Plan) {
 	require.NoError(s.t, shipping.Sweep(facts, decide.Treatments(facts)))
 	c := &state.Container{Service: one.Name, HasStarted: true}
 	for _, m := range one.Mounts {
-		c.Mounts, c.Targets = append(c.Mounts, m.Place), append(c.Targets, m.Target)
+		c.Mounts, c.Targets = append(c.Mounts, m.MountedPlace), append(c.Targets, m.Target)
 	}
 	facts.Record.Note(state.Containers{c})
 	require.NoError(s.t, facts.Record.Save(s.l))

@@ -129,7 +129,7 @@ func (o *operator) deploy() {
 	o.log("deploy")
 	for _, s := range request.Services {
 		if s.Changed {
-			o.log("  file:", s.Part, "--empty-volumes="+strconv.FormatBool(s.Consent.EmptyVolumes))
+			o.log("  file:", s.DefinitionID, "--empty-volumes="+strconv.FormatBool(s.Consent.EmptyVolumes))
 		}
 	}
 	worked := o.assigned.file != file{} && !o.isMigrating() && o.difference(o.assigned.file, false) == ""

@@ -1,5 +1,5 @@
 // Package execute carries out the plans of package decide on a Host, and has package health look at the result. It
-// decides nothing. It runs on a node, in the helper process. The verbs of package helper and package data call it,
+// decides nothing. It runs on a node, in the helper process. The verbs of package helper, and moves, backups and restores, call it
 // through package engine. The caller holds project.TurnLock, except for a restart.
 //
 // It may crash between any two calls of its host. So it stores the record BEFORE it removes a container, which knows
@@ -181,9 +181,9 @@ func (r *run) do(waits context.Context, op decide.Operation) error {
 	case decide.SetHold:
 		return r.Host.SetHold(op.Hold)
 	case decide.SetJournal:
-		return r.Host.SetJournal(op.Journal)
+		return r.Host.SetJournal(op.OperationJournal)
 	case decide.Swap:
-		return r.swap(op.Journal)
+		return r.swap(op.OperationJournal)
 	}
 	return r.doOfTransaction(waits, op)
 }
@@ -372,7 +372,7 @@ func (r *run) sweep(ctx context.Context) error {
 	return r.Host.Sweep(facts, decide.Treatments(facts))
 }
 
-func (r *run) swap(journal state.Journal) error {
+func (r *run) swap(journal state.OperationJournal) error {
 	for _, s := range journal.Swaps {
 		if err := r.Host.Swap(s); err != nil {
 			return fmt.Errorf("cannot replace %s: %w", s.Path, err)

@@ -98,7 +98,7 @@ type Disk interface {
 	Load() (state.Record, error)
 	Save(state.Record) error
 	SetHold(project.Hold) error
-	SetJournal(state.Journal) error
+	SetJournal(state.OperationJournal) error
 	Swap(state.Swap) error
 	// Deliver writes the files of one service, and Sweep deletes the files that no service has.
 	Deliver(f *state.Facts, s spec.Service, treatments map[string]state.Treatment) error
@@ -124,7 +124,7 @@ type Entrance interface {
 
 // A Savepoint keeps the data of a project as it was at one time. Each method may be repeated, also after a power cut.
 type Savepoint interface {
-	Prepare(ctx context.Context, places []spec.Place) error
+	Prepare(ctx context.Context, places []spec.MountedPlace) error
 	// Seal chooses that time. The writers have stopped.
 	Seal(ctx context.Context) error
 	// FreeReserves gives back the space that Seal has kept from the new version.

@@ -68,7 +68,7 @@ type node struct {
 	group     string // as the planner sees it, if that is not shop
 	record    state.Record
 	hold      project.Hold
-	journal   *state.Journal
+	journal   *state.OperationJournal
 	isDefined bool
 	damage    error
 	document  string // of the compose.yaml
@@ -184,8 +184,8 @@ func (n *node) Observe(ctx context.Context, r spec.Request) (*state.Facts, error
 	}
 	f := &state.Facts{
 		Status: status, Request: r, Local: projectdir.Local{Group: cmp.Or(n.group, "shop")}, Record: n.record.Clone(), Hold: n.hold, IsDefined: n.isDefined, Unreadable: n.damage,
-		Others:  state.Containers{{Name: "other-db-1", Project: "other", IsActive: true, Mounts: []spec.Place{placeAt("/data", foreignVolume)}}},
-		Written: map[string]bool{}, Stamps: map[string]string{}, Parts: map[string]spec.Service{}, Debts: n.debts,
+		Others:  state.Containers{{Name: "other-db-1", Project: "other", IsActive: true, Mounts: []spec.MountedPlace{placeAt("/data", foreignVolume)}}},
+		Written: map[string]bool{}, Stamps: map[string]string{}, Definitions: map[string]spec.Service{}, Debts: n.debts,
 		Disks: map[string]datarecord.Disk{secondDisk: n.look(secondDisk)},
 	}
 	f.Entrance, f.Others = n.entranceFacts(status), append(f.Others, n.strangers...)
@@ -204,9 +204,9 @@ func (n *node) Observe(ctx context.Context, r spec.Request) (*state.Facts, error
 		}
 	}
 	for name, run := range f.Record.Runs {
-		for _, id := range []string{run.Part, f.Record.KeptParts[name]} {
+		for _, id := range []string{run.DefinitionID, f.Record.KeptDefinitions[name]} {
 			if p, exists := n.programs[id]; exists && p.source != "" {
-				f.Parts[id] = *p.service
+				f.Definitions[id] = *p.service
 			}
 		}
 	}
@@ -220,11 +220,11 @@ func (n *node) look(string) datarecord.Disk {
 	return datarecord.Disk{MountPoint: cmp.Or(n.fallsThrough, secondDisk), Created: 1}
 }
 
-func placeAt(target, source string) spec.Place {
+func placeAt(target, source string) spec.MountedPlace {
 	if path.IsAbs(source) {
-		return spec.Place{Target: target, Source: source, Location: source, Path: source}
+		return spec.MountedPlace{Target: target, Source: source, Location: source, Path: source}
 	}
-	return spec.Place{Target: target, Volume: source, Location: "volume:" + source, Path: "volume:" + source}
+	return spec.MountedPlace{Target: target, Volume: source, Location: "volume:" + source, Path: "volume:" + source}
 }
 
 const cutOffHash = "cut off"
@@ -232,7 +232,7 @@ const cutOffHash = "cut off"
 // Create does what Compose does.
 func (n *node) Create(_ context.Context, u decide.Update) (ids []string, err error) {
 	s := u.Service
-	var inherited []spec.Place
+	var inherited []spec.MountedPlace
 	for _, m := range u.Inherit["1"] { // only services with one replica have anonymous volumes
 		inherited = append(inherited, placeAt(m.Target, m.Source))
 	}
@@ -277,20 +277,20 @@ func (n *node) Create(_ context.Context, u decide.Update) (ids []string, err err
 func (n *node) add(s spec.Service, number, name, hash string) *box {
 	n.serial++
 	c := state.Container{ID: fmt.Sprintf("%012x", n.serial), Name: name, Project: "shop", Group: "shop", Service: s.Name, Number: number, ConfigHash: hash, Image: s.Image}
-	n.boxes = slices.Insert(n.boxes, 0, &box{Container: c, program: n.programs[s.Part], status: container.StateCreated, isCutOff: hash == cutOffHash})
+	n.boxes = slices.Insert(n.boxes, 0, &box{Container: c, program: n.programs[s.DefinitionID], status: container.StateCreated, isCutOff: hash == cutOffHash})
 	return n.boxes[0]
 }
 
-func (n *node) mount(b *box, s spec.Service, inherited []spec.Place) {
+func (n *node) mount(b *box, s spec.Service, inherited []spec.MountedPlace) {
 	for _, m := range s.Mounts {
 		switch {
 		case m.Kind == spec.Named:
 		case len(inherited) > 0:
-			m.Place = inherited[0]
+			m.MountedPlace = inherited[0]
 		default:
-			m.Place = placeAt(m.Target, fmt.Sprintf("%064x", n.serial))
+			m.MountedPlace = placeAt(m.Target, fmt.Sprintf("%064x", n.serial))
 		}
-		b.Mounts, b.Targets = append(b.Mounts, m.Place), append(b.Targets, m.Target)
+		b.Mounts, b.Targets = append(b.Mounts, m.MountedPlace), append(b.Targets, m.Target)
 		n.disk[m.Location] = cmp.Or(n.disk[m.Location], &directory{})
 	}
 }
@@ -347,7 +347,7 @@ func (n *node) Rename(_ context.Context, c *state.Container, name string) error 
 }
 
 func (n *node) Rehearse(_ context.Context, s spec.Service) error {
-	if n.programs[s.Part].flaw == typo {
+	if n.programs[s.DefinitionID].flaw == typo {
 		return errors.New("its image has no such program")
 	}
 	return n.call()
@@ -377,10 +377,10 @@ func (n *node) Swap(s state.Swap) error {
 	})
 }
 
-func (n *node) Undefine() error                  { return n.change(func() { n.isDefined = false }) }
-func (n *node) Load() (state.Record, error)      { return n.record.Clone(), cmp.Or(n.call(), n.damage) }
-func (n *node) SetHold(h project.Hold) error     { return n.change(func() { n.hold = h }) }
-func (n *node) SetJournal(j state.Journal) error { return n.change(func() { n.journal = &j }) }
+func (n *node) Undefine() error                           { return n.change(func() { n.isDefined = false }) }
+func (n *node) Load() (state.Record, error)               { return n.record.Clone(), cmp.Or(n.call(), n.damage) }
+func (n *node) SetHold(h project.Hold) error              { return n.change(func() { n.hold = h }) }
+func (n *node) SetJournal(j state.OperationJournal) error { return n.change(func() { n.journal = &j }) }
 
 // The model has no ports, output, standbys, networks, donors or shipped files.
 

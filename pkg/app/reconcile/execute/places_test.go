@@ -58,9 +58,9 @@ func (o *operator) stopAndStartService(d definition) {
 		s.Changed, s.Consent = s.Name == d.name, project.Consent{}
 		started.Services[i] = s
 		if s.Changed {
-			part := *s.Service
-			part.Definition = project.Definition{}
-			s.Service, s.Replicas = new(part.Stop()), 0
+			definition := *s.Service
+			definition.Definition = project.Definition{}
+			s.Service, s.Replicas = new(definition.Stop()), 0
 		}
 		stopped.Services[i] = s
 	}

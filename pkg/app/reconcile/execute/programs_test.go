@@ -71,8 +71,8 @@ func (n *node) serviceOf(d definition) spec.Service {
 	}
 	image := fmt.Sprintf("image%d:%d", d.role, d.version)
 	s := spec.Service{
-		Service: &project.Service{Name: d.name, Once: d.role == migrate, Completes: d.role == migrate},
-		Part:    id, Digest: fmt.Sprint(d.setting, d.source, d.order, d.duration, d.flaw), Image: spec.Image{Name: image, ID: image}, Replicas: d.replicas, Order: d.order,
+		Service:      &project.Service{Name: d.name, Once: d.role == migrate, Completes: d.role == migrate},
+		DefinitionID: id, Digest: fmt.Sprint(d.setting, d.source, d.order, d.duration, d.flaw), Image: spec.Image{Name: image, ID: image}, Replicas: d.replicas, Order: d.order,
 	}
 	if d.domain != "" {
 		s.Definition = project.NewDefinition(map[string]json.RawMessage{project.RoutesKey: json.RawMessage(`[{"host": "` + d.domain + `"}]`)})
@@ -86,9 +86,9 @@ func (n *node) serviceOf(d definition) spec.Service {
 		s.Dependencies = []spec.Dependency{{Name: "migrate", Required: true}}
 	}
 	if d.source == anonymous {
-		s.Mounts = []spec.Mount{{Place: spec.Place{Target: "/data"}, Kind: spec.Inherited}}
+		s.Mounts = []spec.Mount{{MountedPlace: spec.MountedPlace{Target: "/data"}, Kind: spec.Inherited}}
 	} else if d.source != "" {
-		s.Mounts = []spec.Mount{{Place: placeAt([roles]string{db: "/data", app: "/uploads", proxy: "/www"}[d.role], d.source)}}
+		s.Mounts = []spec.Mount{{MountedPlace: placeAt([roles]string{db: "/data", app: "/uploads", proxy: "/www"}[d.role], d.source)}}
 		s.Mounts[0].ReadOnly = d.role == proxy
 	}
 	n.programs[id] = program{d, &s, &container.Config{Labels: map[string]string{project.GroupLabel: "shop", condition.ServiceLabel: d.name}}}

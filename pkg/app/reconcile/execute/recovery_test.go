@@ -39,7 +39,7 @@ func (o *operator) recover() {
 	}
 	o.note("recovery")
 	place := placeAt("/data", d.source)
-	debt := datarecord.Place{Name: d.source, Target: place.Target, State: datarecord.Owed}
+	debt := datarecord.Entry{Name: d.source, Target: place.Target, State: datarecord.Owed}
 	if d.source == anonymous {
 		place = placeAt("/data", o.of(d.name)[0].Mounts[0].Volume)
 	}
@@ -50,7 +50,7 @@ func (o *operator) recover() {
 	o.boxes, o.disk, o.record, o.isDefined = nil, map[string]*directory{}, state.Record{}, false
 	o.owed, o.displaced, o.lost[db] = [roles]string{}, [roles][]snapshot{}, true
 	o.revisions++
-	o.debts = datarecord.Group{d.name: {Loss: strconv.Itoa(o.revisions), Places: []datarecord.Place{debt}}}
+	o.debts = datarecord.Group{d.name: {Loss: strconv.Itoa(o.revisions), Places: []datarecord.Entry{debt}}}
 	o.assigned = revision{file: o.assigned.file, number: o.revisions}
 	o.tryToStart()
 
@@ -66,7 +66,7 @@ func (o *operator) recover() {
 }
 
 // payDebt ends a recovery with a restore, which may be interrupted, or gives the data up.
-func (o *operator) payDebt(d definition, place spec.Place, saved *directory) {
+func (o *operator) payDebt(d definition, place spec.MountedPlace, saved *directory) {
 	o.revisions++
 	next := revision{file: o.assigned.file, number: o.revisions}
 	if o.oneIn(4) {
@@ -94,7 +94,7 @@ func (o *operator) unpaid() datarecord.Group {
 }
 
 // fill does what a restore does on a node that does not run the service.
-func (o *operator) fill(d definition, place spec.Place, saved *directory) error {
+func (o *operator) fill(d definition, place spec.MountedPlace, saved *directory) error {
 	o.disk["staged"] = saved
 	arrivals := []state.Arrival{{Service: d.name, Place: place, Location: place.Location, Revision: o.revisions}}
 	install := func(f *state.Facts) (decide.Plan, error) {

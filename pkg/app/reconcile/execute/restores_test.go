@@ -81,7 +81,7 @@ func (o *operator) restore(role int) {
 }
 
 // stage does what the command does before it stores a revision.
-func (o *operator) stage(role int, place spec.Place, number int) (from snapshot, kind string) {
+func (o *operator) stage(role int, place spec.MountedPlace, number int) (from snapshot, kind string) {
 	name, id := o.assigned.file[role].name, strconv.Itoa(number)
 	if len(o.displaced[role]) > 0 {
 		from, kind = pick(o, o.displaced[role]...), "undone"

@@ -12,7 +12,7 @@ import (
 )
 
 // newTakeover has a way back that is stuck, and the request of a restore that is not staged yet.
-func newTakeover(t *testing.T) (u upgrade, place spec.Place, request spec.Request) {
+func newTakeover(t *testing.T) (u upgrade, place spec.MountedPlace, request spec.Request) {
 	u = newUpgrade(t, sickDatabase)
 	place = u.of("db")[0].Mounts[0]
 	u.snapshots[db] = []snapshot{{data: new(*u.disk[place.Location]), version: u.assigned.file[db].version}}

@@ -26,7 +26,7 @@ type gate struct {
 	isClosed    bool
 	isMarked    bool     // in this boot
 	workers     []string // the services that listen on nothing
-	sockets     map[string][]spec.Place
+	sockets     map[string][]spec.MountedPlace
 	activity    func(*box) state.Activity
 	onDiscard   func() error
 	hasNoBackup bool // the destination is down
@@ -90,7 +90,7 @@ func (n *node) entranceFacts(status state.Status) state.EntranceFacts {
 	return facts
 }
 
-func (n *node) Prepare(_ context.Context, places []spec.Place) error {
+func (n *node) Prepare(_ context.Context, places []spec.MountedPlace) error {
 	return n.change(func() {
 		n.paths, n.sealed = nil, nil
 		for _, p := range places {
@@ -381,7 +381,7 @@ func TestAnApplicationWithoutATransactionIsOpened(t *testing.T) {
 
 func TestANodeRefusesATransactionThatHasGotAnotherWriter(t *testing.T) {
 	u := newUpgrade(t, func(f *file) { f[db].version = 2 })
-	u.strangers = state.Containers{{Name: "sftp", IsActive: true, Mounts: []spec.Place{placeAt("/home", "/srv")}}}
+	u.strangers = state.Containers{{Name: "sftp", IsActive: true, Mounts: []spec.MountedPlace{placeAt("/home", "/srv")}}}
 	require.ErrorContains(t, u.try(t.Context()), "with the container sftp, so a failed upgrade could not go back")
 	require.False(t, u.isClosed)
 	at := slices.IndexFunc(u.preview(u.trial).Steps, func(line project.Problem) bool { return line.Step.OtherWriters != "" })
@@ -402,9 +402,9 @@ func TestARollbackIsNotRefusedForWhatTheNewVersionHasWritten(t *testing.T) {
 func TestAReadOnlyMountOfASocketIsAnotherWriter(t *testing.T) {
 	u := newUpgrade(t, func(f *file) { f[db].version = 2 })
 	shared := placeAt("/run/postgresql", "/run/postgresql")
-	u.sockets = map[string][]spec.Place{"db": {shared}}
+	u.sockets = map[string][]spec.MountedPlace{"db": {shared}}
 	shared.ReadOnly = true
-	u.strangers = state.Containers{{Name: "wiki", IsActive: true, Mounts: []spec.Place{shared}}}
+	u.strangers = state.Containers{{Name: "wiki", IsActive: true, Mounts: []spec.MountedPlace{shared}}}
 	require.ErrorContains(t, u.try(t.Context()), "through which the container wiki can write")
 	require.False(t, u.isClosed)
 }

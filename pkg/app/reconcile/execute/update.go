@@ -65,9 +65,9 @@ func (u update) patiently() waiter {
 }
 
 // trial returns what containers are judged by.
-func (u update) trial() state.Trial {
+func (u update) trial() state.TrialRecord {
 	if !u.isTrial() {
-		return state.Trial{}
+		return state.TrialRecord{}
 	}
 	return u.record.Trial
 }
@@ -276,9 +276,9 @@ func (u update) noteStart(ctx context.Context, containers state.Containers) erro
 	}
 	last := u.record.Runs[s.Name]
 	last.HasFailed = false
-	last.Part, last.Fingerprint, last.ConfigHash = s.Part, u.Fingerprint, containers[0].ConfigHash
+	last.DefinitionID, last.Fingerprint, last.ConfigHash = s.DefinitionID, u.Fingerprint, containers[0].ConfigHash
 	last.IsMigration, last.MigratesUntil, last.DependsOn = s.Once, time.Time{}, nil
-	keepsData := slices.ContainsFunc(u.record.Data[s.Name].Places, func(place spec.Place) bool { return before.Has(place.Location) })
+	keepsData := slices.ContainsFunc(u.record.Data[s.Name].Places, func(place spec.MountedPlace) bool { return before.Has(place.Location) })
 	if !keepsData { // what it has left unfinished is in other places
 		last.Preparation = state.Preparation{}
 	}

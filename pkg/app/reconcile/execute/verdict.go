@@ -91,7 +91,7 @@ func (e Executor) Revert(ctx context.Context, request spec.Request) (notes []str
 		return p.Notes, err
 	}
 	r := e.watch(p.Request, p.Record)
-	r.record.Trial = state.Trial{Healthy: p.Worked, ReadySince: e.Host.Now()}
+	r.record.Trial = state.TrialRecord{Healthy: p.Worked, ReadySince: e.Host.Now()}
 	wait := r.until(e.Host.Now().Add(afterRevert), r.sleeper(ctx))
 	last := r.await(ctx, wait, func(status state.Status) condition.Finding {
 		return r.judgeRest(ctx, status, health.Bystanders(status, request, r.record.Trial))

@@ -38,7 +38,7 @@ func hasJustCrashed(c *state.Container, now time.Time) bool {
 }
 
 // Changed judges the services that a trial has changed.
-func Changed(status state.Status, r spec.Request, trial state.Trial) condition.Finding {
+func Changed(status state.Status, r spec.Request, trial state.TrialRecord) condition.Finding {
 	var all []condition.Finding
 	for _, s := range r.Services {
 		if s.Changed && !s.Once {
@@ -50,7 +50,7 @@ func Changed(status state.Status, r spec.Request, trial state.Trial) condition.F
 
 // Bystanders returns the other services that must work after a trial, or all services that must work after its revert: the services
 // that worked before. An operator's stop, a hold and the loss of a lock are not the change's doing.
-func Bystanders(status state.Status, r spec.Request, trial state.Trial) (names []string) {
+func Bystanders(status state.Status, r spec.Request, trial state.TrialRecord) (names []string) {
 	if r.Purpose == spec.Trial && onlyStops(r) { // the others may need what stops, and a revert would start it again
 		return nil
 	}
@@ -74,7 +74,7 @@ func onlyStops(r spec.Request) bool {
 
 // Stale returns the containers that count as healthy, and have not passed a check since the change. With
 // Docker's defaults, they would take 90 seconds to be called unhealthy.
-func Stale(status state.Status, r spec.Request, trial state.Trial, bystanders []string) state.Containers {
+func Stale(status state.Status, r spec.Request, trial state.TrialRecord, bystanders []string) state.Containers {
 	return status.Containers.Where(func(c *state.Container) bool {
 		if c.Condition != condition.Healthy || c.Health == nil || len(c.Health.Log) == 0 {
 			return false
@@ -90,11 +90,11 @@ func Stale(status state.Status, r spec.Request, trial state.Trial, bystanders []
 }
 
 // Unharmed judges the bystanders, and the services whose probes have failed.
-func Unharmed(status state.Status, trial state.Trial, bystanders, failing []string) condition.Finding {
+func Unharmed(status state.Status, trial state.TrialRecord, bystanders, failing []string) condition.Finding {
 	isOverdue := status.Now.Sub(trial.ReadySince) > recovery
 	var all []condition.Finding
 	for _, name := range slices.Concat(bystanders, failing) {
-		f := Healthy(status, state.Trial{}, name)
+		f := Healthy(status, state.TrialRecord{}, name)
 		if f.Problem == "" && slices.Contains(failing, name) {
 			f = condition.Finding{Want: status.Wants[name], Kind: condition.Failing, Problem: "fails its health check", Final: true}
 		}

@@ -16,7 +16,7 @@ func TestAStopIsNotJudgedByTheClientsOfTheService(t *testing.T) {
 	}
 	beside := func(others ...spec.Service) []string {
 		r := spec.Request{Purpose: spec.Trial, Services: append(others, service("app", 1, false))}
-		return Bystanders(state.Status{}, r, state.Trial{Healthy: []string{"app", "db"}})
+		return Bystanders(state.Status{}, r, state.TrialRecord{Healthy: []string{"app", "db"}})
 	}
 	require.Empty(t, beside(service("db", 0, true)))
 	require.Equal(t, []string{"app"}, beside(service("db", 1, true)))

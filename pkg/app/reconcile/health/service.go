@@ -1,6 +1,6 @@
 // Package health says whether a service, and a whole application, works on a node. It builds on package condition,
 // from which the node's health comes too. It does no I/O and has no clock. It runs on a node, in the helper process.
-// Packages decide, execute and data call it, and so do the verbs of package helper.
+// Packages decide, execute and engine call it, and so do the verbs of package helper and the packages for backups.
 //
 // The zero Finding means that all is well.
 package health
@@ -20,11 +20,11 @@ import (
 const Steady = 2 * time.Second
 
 // Healthy judges a service whose containers should run and pass their health check, or were free to end.
-func Healthy(status state.Status, trial state.Trial, service string) condition.Finding {
+func Healthy(status state.Status, trial state.TrialRecord, service string) condition.Finding {
 	return worst(findings(status, trial, status.Wants[service]))
 }
 
-func findings(status state.Status, trial state.Trial, w condition.Want) []condition.Finding {
+func findings(status state.Status, trial state.TrialRecord, w condition.Want) []condition.Finding {
 	if w.MayBeSetUp && slices.Contains(trial.Healthy, w.Service) { // it has kept running until now, so it is no one-time setup
 		w.MayEnd, w.HasCompleted = false, false
 	}
@@ -42,7 +42,7 @@ func findings(status state.Status, trial state.Trial, w condition.Want) []condit
 
 // Survives judges only whether a service's new containers crash as they start. It does not wait for their health, which
 // may depend on a later step. With mayRetry, they may also need their restart policy until that step is done.
-func Survives(status state.Status, trial state.Trial, service string, mayRetry bool) (pending condition.Finding) {
+func Survives(status state.Status, trial state.TrialRecord, service string, mayRetry bool) (pending condition.Finding) {
 	for _, f := range findings(status, trial, status.Wants[service]) {
 		if f.Kind == condition.Ended && f.Final {
 			return f
@@ -103,7 +103,7 @@ func completed(status state.Status, w condition.Want) condition.Finding {
 }
 
 // Replica judges one new container by itself.
-func Replica(status state.Status, trial state.Trial, c *state.Container, mayEnd bool) condition.Finding {
+func Replica(status state.Status, trial state.TrialRecord, c *state.Container, mayEnd bool) condition.Finding {
 	status.Engine.Containers = state.Without(status.Engine.Containers, func(other container.InspectResponse) bool { return other.ID != c.ID })
 	if len(status.Engine.Containers) == 0 {
 		return condition.Finding{Problem: "has lost its new container", Final: true}

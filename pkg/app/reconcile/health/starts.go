@@ -54,7 +54,7 @@ func HasPrepared(status state.Status, c *state.Container, p state.Preparation) b
 }
 
 // Crashed returns the containers that their restart policies have had to start since a trial began.
-func Crashed(status state.Status, trial state.Trial) state.Containers {
+func Crashed(status state.Status, trial state.TrialRecord) state.Containers {
 	return status.Containers.Where(func(c *state.Container) bool {
 		wasRestarted := c.Restarts > 0 || c.Condition == condition.Restarting
 		return wasRestarted && !trial.Began.IsZero() && !c.StartedAt.Before(trial.Began)

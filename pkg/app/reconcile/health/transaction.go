@@ -306,7 +306,7 @@ func IsSaving(before, now state.Activity, interval time.Duration) bool {
 
 // WithFirstCrash puts the end of a service's first run before its last output. A migration that has failed halfway often fails
 // for another reason when it is restarted, such as a column that it has added.
-func WithFirstCrash(trial state.Trial, service, last string) string {
+func WithFirstCrash(trial state.TrialRecord, service, last string) string {
 	const shown = 20
 	at := slices.IndexFunc(trial.Crashes, func(c state.Crash) bool { return c.Service == service })
 	if at < 0 {

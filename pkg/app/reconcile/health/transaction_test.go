@@ -130,7 +130,7 @@ func TestAServerThatStillSavesIsNotKilled(t *testing.T) {
 }
 
 func TestTheFirstCrashIsShownUnlessTheLastOutputHasIt(t *testing.T) {
-	trial := state.Trial{Crashes: []state.Crash{{Service: "web", Output: "no column tagg\n"}}}
+	trial := state.TrialRecord{Crashes: []state.Crash{{Service: "web", Output: "no column tagg\n"}}}
 	require.Regexp(t, `(?s)first crash.*no column tagg.*last restart.*tag exists`, WithFirstCrash(trial, "web", "tag exists\n"))
 	require.Equal(t, "no column tagg\nagain\n", WithFirstCrash(trial, "web", "no column tagg\nagain\n"))
 	require.Equal(t, "other\n", WithFirstCrash(trial, "db", "other\n"))

@@ -106,7 +106,7 @@ func (s *survey) choose(group string, paths []string) (chosen []item, err error)
 func (s *survey) forget(l projectdir.Local, gone item) error {
 	record := s.records[l.Group]
 	for name, d := range record.Data {
-		d.Places = state.Without(d.Places, func(p spec.Place) bool { return s.itemAt(l.Group, p).Path == gone.Path })
+		d.Places = state.Without(d.Places, func(p spec.MountedPlace) bool { return s.itemAt(l.Group, p).Path == gone.Path })
 		record.Data[name] = d
 	}
 	for _, volumes := range record.Volumes {

@@ -68,7 +68,7 @@ type guardingNode struct {
 }
 
 func (g guardingNode) VolumeRemove(ctx context.Context, name string, o client.VolumeRemoveOptions) (client.VolumeRemoveResult, error) {
-	if slices.ContainsFunc(g.record().Data["old"].Places, func(p spec.Place) bool { return p.Volume == name }) {
+	if slices.ContainsFunc(g.record().Data["old"].Places, func(p spec.MountedPlace) bool { return p.Volume == name }) {
 		return client.VolumeRemoveResult{}, g.refusal
 	}
 	return g.node.VolumeRemove(ctx, name, o)

@@ -189,7 +189,7 @@ func (s *survey) readProject(ctx context.Context, l projectdir.Local) error {
 	for _, name := range slices.Sorted(maps.Keys(f.Record.Data)) {
 		places := slices.Concat(f.Record.Data[name].Places, anonymousVolumes(f.Record.Volumes[name]))
 		for _, dir := range f.Record.Data[name].Writable { // also in earlier revisions
-			places = append(places, spec.Place{Source: l.Path(project.FilesDir, dir), Path: observe.RealPath(l.Path(project.FilesDir, dir)), Shipped: dir})
+			places = append(places, spec.MountedPlace{Source: l.Path(project.FilesDir, dir), Path: observe.RealPath(l.Path(project.FilesDir, dir)), Shipped: dir})
 		}
 		for _, p := range places {
 			one := s.itemAt(l.Group, p)
@@ -199,7 +199,7 @@ func (s *survey) readProject(ctx context.Context, l projectdir.Local) error {
 	}
 	for _, name := range slices.Sorted(maps.Keys(s.volumes)) {
 		if s.volumes[name].Labels[projectLabel] == l.Group {
-			s.add(s.itemAt(l.Group, spec.Place{Volume: name}))
+			s.add(s.itemAt(l.Group, spec.MountedPlace{Volume: name}))
 		}
 	}
 	s.addStrays(f)
@@ -211,13 +211,13 @@ func (s *survey) useMounts(f *state.Facts, assigned spec.Service) {
 	own := f.Record.Data[assigned.Name].Places
 	places := slices.AppendSeq(slices.Clone(own), maps.Values(f.Record.Adopted))
 	for _, m := range assigned.Mounts {
-		places = append(places, m.Place)
+		places = append(places, m.MountedPlace)
 	}
 	for _, v := range assigned.Volumes { // also the volumes of its hooks
-		places = append(places, spec.Place{Volume: v.Name})
+		places = append(places, spec.MountedPlace{Volume: v.Name})
 	}
 	for _, v := range anonymousVolumes(f.Record.Volumes[assigned.Name]) { // a replica that comes back gets its own again
-		if slices.ContainsFunc(own, func(p spec.Place) bool { return p.IsAnonymous() && p.Target == v.Target }) {
+		if slices.ContainsFunc(own, func(p spec.MountedPlace) bool { return p.IsAnonymous() && p.Target == v.Target }) {
 			places = append(places, v)
 		}
 	}
@@ -227,10 +227,10 @@ func (s *survey) useMounts(f *state.Facts, assigned spec.Service) {
 }
 
 // anonymousVolumes includes the volumes that the service no longer mounts.
-func anonymousVolumes(volumes state.Volumes) (places []spec.Place) {
+func anonymousVolumes(volumes state.Volumes) (places []spec.MountedPlace) {
 	for _, number := range slices.Sorted(maps.Keys(volumes)) {
 		for _, m := range volumes[number] {
-			places = append(places, spec.Place{Volume: m.Source, Target: path.Clean(m.Target)})
+			places = append(places, spec.MountedPlace{Volume: m.Source, Target: path.Clean(m.Target)})
 		}
 	}
 	return places
@@ -246,13 +246,13 @@ func (s *survey) pathOf(volume string) string {
 }
 
 // itemAt returns the whole volume for a place that is a part of a volume.
-func (s *survey) itemAt(group string, p spec.Place) item {
+func (s *survey) itemAt(group string, p spec.MountedPlace) item {
 	if p.Volume == "" {
 		return item{Stored: project.Stored{Group: group, Name: p.String(), Path: p.Path, External: p.Shipped == ""}}
 	}
 	v := s.volumes[p.Volume]
 	isOwn := v.Labels[projectLabel] == group || p.HasGeneratedName()
-	stored := project.Stored{Group: group, Name: spec.Place{Volume: p.Volume}.String(), Path: s.pathOf(p.Volume), External: !isOwn || v.Options["device"] != ""}
+	stored := project.Stored{Group: group, Name: spec.MountedPlace{Volume: p.Volume}.String(), Path: s.pathOf(p.Volume), External: !isOwn || v.Options["device"] != ""}
 	return item{Stored: stored, volume: p.Volume}
 }
 

@@ -65,13 +65,13 @@ func newNode(t *testing.T) *node {
 
 	db := project.Service{Name: "db", Resources: project.NewResources(map[string]map[string]json.RawMessage{"volumes": {"key": spec.Encode(spec.Resource{Name: "declared"})}})}
 	db.Definition = project.NewDefinition(map[string]json.RawMessage{"volumes": spec.Encode([]spec.VolumeEntry{{Type: "bind", Source: spec.FilesPrefix + "project/used", Target: "/used"}})})
-	require.NoError(t, n.l.StorePart("part", project.Pack(spec.Encode(db)), nil))
+	require.NoError(t, n.l.StoreDefinition("part", project.Pack(spec.Encode(db)), nil))
 	assignment := filepath.Join(n.l.Root, project.AssignmentPath("shop"))
 	require.NoError(t, os.MkdirAll(filepath.Dir(assignment), 0o700))
 	require.NoError(t, os.WriteFile(assignment, []byte(`{"services": [{"name": "db", "part": "part"}]}`), 0o600))
 	record := n.record()
-	record.Data["db"] = state.Data{Places: []spec.Place{{Volume: "kept", Target: "/data"}}, Writable: []string{"project/used", "project/dropped"}}
-	record.Data["old"] = state.Data{Places: []spec.Place{{Volume: "left"}, {Volume: "foreign"}, {Source: n.l.Root + "/srv"}}}
+	record.Data["db"] = state.Data{Places: []spec.MountedPlace{{Volume: "kept", Target: "/data"}}, Writable: []string{"project/used", "project/dropped"}}
+	record.Data["old"] = state.Data{Places: []spec.MountedPlace{{Volume: "left"}, {Volume: "foreign"}, {Source: n.l.Root + "/srv"}}}
 	require.NoError(t, record.Save(n.l))
 	return n
 }

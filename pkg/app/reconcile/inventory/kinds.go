@@ -42,7 +42,7 @@ func (s *survey) markKinds(ctx context.Context, boxd client.APIClient, f *state.
 	return nil
 }
 
-func kindOf(ctx context.Context, boxd client.APIClient, f *state.Facts, s spec.Service, p spec.Place) (project.StoredKind, error) {
+func kindOf(ctx context.Context, boxd client.APIClient, f *state.Facts, s spec.Service, p spec.MountedPlace) (project.StoredKind, error) {
 	if project.IsNetworkType(f.Volumes[p.Volume].Options["type"]) || observe.IsOnNetwork(p.Path) {
 		return project.OnNetwork, nil
 	}
@@ -69,7 +69,7 @@ func systemPlaces(f *state.Facts) (all []project.Stored) {
 			if info, err := os.Stat(m.Path); err != nil || !info.IsDir() && !info.Mode().IsRegular() {
 				continue
 			}
-			name := s.DataName(m.Place)
+			name := s.DataName(m.MountedPlace)
 			at := slices.IndexFunc(all, func(other project.Stored) bool { return other.Name == name })
 			if at < 0 {
 				at = len(all)
@@ -100,9 +100,9 @@ func (s *survey) containerData(ctx context.Context, boxd client.APIClient, l pro
 		if err != nil {
 			return nil, fmt.Errorf("cannot inspect the container %.12s: %w", c.ID, err)
 		}
-		var mounts []spec.Place
+		var mounts []spec.MountedPlace
 		for _, m := range found.Container.Mounts {
-			mounts = append(mounts, spec.Place{Target: m.Destination})
+			mounts = append(mounts, spec.MountedPlace{Target: m.Destination})
 		}
 		service := c.Labels[condition.ServiceLabel]
 		paths, isPartial := findUnmounted(ctx, containerfs.Of(found.Container, mounts), mounts)

@@ -14,12 +14,12 @@ func TestThePathsOfTheSystemThatCanHaveDataAreNamed(t *testing.T) {
 	dir, s := t.TempDir(), spec.Service{Service: &project.Service{Name: "web"}}
 	want := []string{"/var/log", "/var/lib/docker/volumes/home/_data", "/run/media/disk"}
 	for _, source := range append([]string{"/", "/proc", "/dev/dri", "/etc/timezone"}, want...) {
-		s.Mounts = append(s.Mounts, spec.Mount{Place: spec.Place{Source: source, Path: dir, IsSystem: true}})
+		s.Mounts = append(s.Mounts, spec.Mount{MountedPlace: spec.MountedPlace{Source: source, Path: dir, IsSystem: true}})
 	}
 	s.Mounts = append(s.Mounts,
-		spec.Mount{Place: spec.Place{Source: "/etc/ssl", Path: dir, IsSystem: true, ReadOnly: true}},
-		spec.Mount{Place: spec.Place{Source: "/run/docker.sock", Path: "/dev/null", IsSystem: true}},
-		spec.Mount{Place: spec.Place{Source: "/srv/shop", Path: dir}})
+		spec.Mount{MountedPlace: spec.MountedPlace{Source: "/etc/ssl", Path: dir, IsSystem: true, ReadOnly: true}},
+		spec.Mount{MountedPlace: spec.MountedPlace{Source: "/run/docker.sock", Path: "/dev/null", IsSystem: true}},
+		spec.Mount{MountedPlace: spec.MountedPlace{Source: "/srv/shop", Path: dir}})
 	var names []string
 	for _, d := range systemPlaces(&state.Facts{Request: spec.Request{Services: []spec.Service{s}}}) {
 		names = append(names, d.Name)

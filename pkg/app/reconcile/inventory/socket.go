@@ -51,7 +51,7 @@ func (s *survey) unmanaged(f *state.Facts) []project.Stored {
 	for _, name := range slices.Sorted(maps.Keys(s.volumes)) {
 		path := s.pathOf(name)
 		isOfApplication := slices.ContainsFunc(s.items, func(one item) bool { return one.Path == path })
-		isAbandoned := spec.Place{Volume: name}.HasGeneratedName() && !isMounted[name]
+		isAbandoned := spec.MountedPlace{Volume: name}.HasGeneratedName() && !isMounted[name]
 		if isOfApplication || isAbandoned || isManaged(s.volumes[name].Labels) {
 			continue
 		}

@@ -39,6 +39,6 @@ func TestWhatAServiceMayHaveCreatedThroughTheSocketIsNamed(t *testing.T) {
 	require.Empty(t, unmanaged(), "no service has the socket")
 
 	db := project.Service{Name: "db"}.WithVolumeEntries([]project.VolumeEntry{{Type: "bind", Source: "/var/run/docker.sock", Target: "/docker.sock", ReadOnly: true}})
-	require.NoError(t, n.l.StorePart("part", project.Pack(spec.Encode(db)), nil))
+	require.NoError(t, n.l.StoreDefinition("part", project.Pack(spec.Encode(db)), nil))
 	require.Equal(t, []string{"the unmanaged volume cloud_files", "the unmanaged container cloud"}, unmanaged())
 }

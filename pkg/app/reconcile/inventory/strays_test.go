@@ -16,7 +16,7 @@ import (
 
 // keep removes a container of the service db that has a volume at /uploads, and returns where its strays are.
 func (n *node) keep(l layers, volume string, nextTargets ...string) (dir string) {
-	c := &state.Container{ID: "0123456789abcdef", Service: "db", Mounts: []spec.Place{{Target: "/uploads", Path: volume}}, Targets: []string{"/uploads"}}
+	c := &state.Container{ID: "0123456789abcdef", Service: "db", Mounts: []spec.MountedPlace{{Target: "/uploads", Path: volume}}, Targets: []string{"/uploads"}}
 	inspected := container.InspectResponse{GraphDriver: &storage.DriverData{Data: map[string]string{"UpperDir": l.own, "LowerDir": l.image}}}
 	for range 2 { // as after a crash
 		var err error

@@ -56,7 +56,7 @@ type unmounted struct {
 }
 
 // findUnmounted returns the largest data first. It takes the container's mounts.
-func findUnmounted(ctx context.Context, files containerfs.FS, mounts []spec.Place) (found []unmounted, isPartial bool) {
+func findUnmounted(ctx context.Context, files containerfs.FS, mounts []spec.MountedPlace) (found []unmounted, isPartial bool) {
 	ctx, cancel := context.WithTimeout(ctx, walkTime)
 	defer cancel()
 	var targets []string

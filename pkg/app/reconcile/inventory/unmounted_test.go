@@ -33,7 +33,7 @@ func (l layers) write(content string, names ...string) {
 
 func (l layers) unmounted() (paths []string) {
 	c := container.InspectResponse{GraphDriver: &storage.DriverData{Data: map[string]string{"UpperDir": l.own, "LowerDir": l.image}}}
-	mounts := []spec.Place{{Target: "/app/shop.store"}, {Target: "/app/facts.duckdb"}, {Target: "/mounted/data"}}
+	mounts := []spec.MountedPlace{{Target: "/app/shop.store"}, {Target: "/app/facts.duckdb"}, {Target: "/mounted/data"}}
 	found, _ := findUnmounted(l.t.Context(), containerfs.Of(c, mounts), mounts)
 	for _, u := range found {
 		paths = append(paths, u.path)

@@ -34,7 +34,7 @@ func (v observation) findEntrance() {
 			facts.Remote = append(facts.Remote, p.Location)
 		}
 	}
-	facts.Sockets = map[string][]spec.Place{}
+	facts.Sockets = map[string][]spec.MountedPlace{}
 	isOrdered := v.Transaction() != project.Transaction{}
 	for i, c := range v.Containers {
 		if !c.Condition.Runs() {

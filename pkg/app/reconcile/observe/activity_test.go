@@ -27,7 +27,7 @@ func TestWhichSocketsMakeAServer(t *testing.T) {
 }
 
 func TestWhichMountsHaveASocket(t *testing.T) {
-	mounts := []spec.Place{{Target: "/run/postgresql"}, {Target: "/run/post"}, {Target: "/var/lib/postgresql"}}
+	mounts := []spec.MountedPlace{{Target: "/run/postgresql"}, {Target: "/run/post"}, {Target: "/var/lib/postgresql"}}
 	require.Equal(t, mounts[:1], withSockets(mounts, "0000: 00000002 00000000 00010000 0001 01 4711 /var/run/postgresql/.s.PGSQL.5432\n"))
 }
 

@@ -84,7 +84,7 @@ func (v observation) compareWithDonor(tree *shipping.Tree) {
 }
 
 // isCopyOfProject reports whether a donor's path has exactly the files that its successor gets anyway.
-func (v observation) isCopyOfProject(tree *shipping.Tree, p spec.Place) bool {
+func (v observation) isCopyOfProject(tree *shipping.Tree, p spec.MountedPlace) bool {
 	isOfService := v.Donor.IsCeded(p.Location) || v.Donor.IsAdopted(p)
 	return p.Volume == "" && !isOfService && slices.ContainsFunc(v.Services, func(s spec.Service) bool {
 		m, _ := s.MountAt(p.Target)
@@ -180,17 +180,17 @@ const (
 	minStrayBesideOther = 32 << 20
 )
 
-func writablePlaces(places []spec.Place) []spec.Place {
-	return state.Without(places, func(p spec.Place) bool { return p.ReadOnly || p.IsSystem })
+func writablePlaces(places []spec.MountedPlace) []spec.MountedPlace {
+	return state.Without(places, func(p spec.MountedPlace) bool { return p.ReadOnly || p.IsSystem })
 }
 
 // EmptyPlaces returns the places for data that a container could write to, and that have no file.
-func EmptyPlaces(places []spec.Place) []spec.Place {
-	return state.Without(writablePlaces(places), func(p spec.Place) bool { return HasContent(p.Path, nil) })
+func EmptyPlaces(places []spec.MountedPlace) []spec.MountedPlace {
+	return state.Without(writablePlaces(places), func(p spec.MountedPlace) bool { return HasContent(p.Path, nil) })
 }
 
 // FindStray returns the zero value unless a container has written much to its own layer, and nothing to one of its places.
-func FindStray(ctx context.Context, boxd client.APIClient, id string, places []spec.Place) (state.Stray, error) {
+func FindStray(ctx context.Context, boxd client.APIClient, id string, places []spec.MountedPlace) (state.Stray, error) {
 	writable, empty := writablePlaces(places), EmptyPlaces(places)
 	if len(empty) == 0 {
 		return state.Stray{}, nil

@@ -39,8 +39,8 @@ func TestInDoubtAPlaceHasData(t *testing.T) {
 		v, err := Observer{Local: projectdir.Local{Root: t.TempDir(), Group: "shop"}}.look(t.Context(), spec.Request{})
 		require.NoError(t, err)
 		v.Volumes["v"] = state.Volume{Resource: spec.Resource{Options: c.options}, Mountpoint: c.dir}
-		p := v.locate(spec.Place{Target: "/data", Source: c.dir, Volume: c.volume})
-		v.Record.Data = map[string]state.Data{"db": {Places: []spec.Place{p}, Targets: []string{"/data/config"}}}
+		p := v.locate(spec.MountedPlace{Target: "/data", Source: c.dir, Volume: c.volume})
+		v.Record.Data = map[string]state.Data{"db": {Places: []spec.MountedPlace{p}, Targets: []string{"/data/config"}}}
 		v.inspectData()
 		require.Equal(t, c.want, v.Written[p.Location], name)
 	}
@@ -68,17 +68,17 @@ func TestARenameTakesACededDirectoryThatEqualsTheProjects(t *testing.T) {
 	dir := RealPath(t.TempDir())
 	fsynctest.Write(t, dir, "photo=cat")
 	s := spec.Service{Service: &project.Service{Name: "web", Files: []project.File{{Path: "project/uploads/photo", Data: []byte("cat")}}}}
-	s.Consent.Adopt, s.Mounts = "old", []spec.Mount{{Place: spec.Place{Target: "/uploads", Shipped: "project/uploads"}}}
+	s.Consent.Adopt, s.Mounts = "old", []spec.Mount{{MountedPlace: spec.MountedPlace{Target: "/uploads", Shipped: "project/uploads"}}}
 	v, err := Observer{Local: projectdir.Local{Root: t.TempDir(), Group: "shop"}}.look(t.Context(), spec.Request{Services: []spec.Service{s}})
 	require.NoError(t, err)
-	v.Donor.Data = map[string]state.Data{"web": {Places: []spec.Place{v.locate(spec.Place{Target: "/uploads", Source: dir})}}}
+	v.Donor.Data = map[string]state.Data{"web": {Places: []spec.MountedPlace{v.locate(spec.MountedPlace{Target: "/uploads", Source: dir})}}}
 	v.inspectData()
 	require.False(t, v.Written[dir])
 	v.Donor.Cede(dir)
 	v.inspectData()
 	require.True(t, v.Written[dir])
 
-	v.Donor.Ceded, v.Donor.Adopted = nil, map[string]spec.Place{"/old/uploads": v.Donor.Data["web"].Places[0]}
+	v.Donor.Ceded, v.Donor.Adopted = nil, map[string]spec.MountedPlace{"/old/uploads": v.Donor.Data["web"].Places[0]}
 	v.inspectData()
 	require.True(t, v.Written[dir], "in a second rename")
 }

@@ -137,7 +137,7 @@ func (v observation) addMounts(c *state.Container, mounts []container.MountPoint
 		target := path.Clean(m.Destination)
 		c.Targets = append(c.Targets, target)
 		if m.Type == mount.TypeVolume || m.Type == mount.TypeBind {
-			c.Mounts = append(c.Mounts, v.locate(spec.Place{Target: target, Source: m.Source, Volume: m.Name, Subpath: subpaths[target], ReadOnly: !m.RW}))
+			c.Mounts = append(c.Mounts, v.locate(spec.MountedPlace{Target: target, Source: m.Source, Volume: m.Name, Subpath: subpaths[target], ReadOnly: !m.RW}))
 		}
 	}
 }

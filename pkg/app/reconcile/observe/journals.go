@@ -27,10 +27,10 @@ func IsFile(name string) bool {
 }
 
 // isWritableFile reports whether a mount is a single file that may be a database.
-func isWritableFile(p spec.Place) bool { return !p.ReadOnly && IsFile(p.Path) }
+func isWritableFile(p spec.MountedPlace) bool { return !p.ReadOnly && IsFile(p.Path) }
 
 // JournaledMounts returns the mounts of a container beside which it has a journal with content.
-func (o Observer) JournaledMounts(ctx context.Context, c *state.Container) ([]spec.Place, error) {
+func (o Observer) JournaledMounts(ctx context.Context, c *state.Container) ([]spec.MountedPlace, error) {
 	if !slices.ContainsFunc(c.Mounts, isWritableFile) {
 		return nil, nil
 	}
@@ -44,13 +44,13 @@ func (o Observer) JournaledMounts(ctx context.Context, c *state.Container) ([]sp
 	return journaled(found.Container, c.Mounts), nil
 }
 
-func journaled(c container.InspectResponse, mounts []spec.Place) []spec.Place {
-	files := state.Without(mounts, func(m spec.Place) bool { return !isWritableFile(m) })
+func journaled(c container.InspectResponse, mounts []spec.MountedPlace) []spec.MountedPlace {
+	files := state.Without(mounts, func(m spec.MountedPlace) bool { return !isWritableFile(m) })
 	if len(files) == 0 {
 		return nil
 	}
 	tree := containerfs.Of(c, mounts)
-	return state.Without(files, func(m spec.Place) bool { return !dbfile.View{FS: tree, Target: m.Target}.HasJournal() })
+	return state.Without(files, func(m spec.MountedPlace) bool { return !dbfile.View{FS: tree, Target: m.Target}.HasJournal() })
 }
 
 // MountedFile returns a file of the node with all containers that can write to it, whatever their projects.
@@ -66,7 +66,7 @@ func (o Observer) MountedFile(ctx context.Context, name string) (dbfile.File, er
 	}
 	for _, summary := range all.Items {
 		mayHaveIt := slices.ContainsFunc(summary.Mounts, func(m container.MountPoint) bool {
-			return m.RW && spec.IsBelow(v.locate(spec.Place{Source: m.Source, Volume: m.Name}).Path, name) // a list has no subpaths
+			return m.RW && spec.IsBelow(v.locate(spec.MountedPlace{Source: m.Source, Volume: m.Name}).Path, name) // a list has no subpaths
 		})
 		if !mayHaveIt {
 			continue
@@ -84,7 +84,7 @@ func (o Observer) MountedFile(ctx context.Context, name string) (dbfile.File, er
 }
 
 // MountsOf returns the volumes and bind mounts of a container.
-func (o Observer) MountsOf(ctx context.Context, c container.InspectResponse) ([]spec.Place, error) {
+func (o Observer) MountsOf(ctx context.Context, c container.InspectResponse) ([]spec.MountedPlace, error) {
 	v, err := o.withVolumes(ctx)
 	if err != nil {
 		return nil, err
@@ -100,7 +100,7 @@ func (o Observer) withVolumes(ctx context.Context) (v observation, err error) {
 }
 
 // viewsOf returns a view for each target at which a container can write to a file.
-func viewsOf(c container.InspectResponse, mounts []spec.Place, name string) (views []dbfile.View) {
+func viewsOf(c container.InspectResponse, mounts []spec.MountedPlace, name string) (views []dbfile.View) {
 	for _, m := range mounts {
 		if m.Path != name || m.ReadOnly {
 			continue
@@ -127,7 +127,7 @@ func (v observation) noteJournals(tree *shipping.Tree) {
 }
 
 // IsWritten reports whether a service has written to a file of the project, for the facts of Places.
-func (o Observer) IsWritten(ctx context.Context, f *state.Facts, p spec.Place) (bool, error) {
+func (o Observer) IsWritten(ctx context.Context, f *state.Facts, p spec.MountedPlace) (bool, error) {
 	tree, err := shipping.Open(f)
 	if err != nil {
 		return false, err

@@ -36,7 +36,7 @@ func PathOf(v state.Volume, subpath string) string {
 }
 
 // locate fills in where a place is.
-func (v observation) locate(p spec.Place) spec.Place {
+func (v observation) locate(p spec.MountedPlace) spec.MountedPlace {
 	if p.Volume == "" {
 		p.Path = RealPath(path.Join(p.Source, p.Subpath))
 		p.Location = p.Path
@@ -57,7 +57,7 @@ func (v observation) locate(p spec.Place) spec.Place {
 }
 
 // isSystem reports whether a bind mount is for no application's data. This decides for guards, backups, moves and the status.
-func isSystem(p spec.Place) bool {
+func isSystem(p spec.MountedPlace) bool {
 	source := path.Clean(p.Source)
 	switch {
 	case strings.Contains(source, project.DataDir+"/"):
@@ -74,7 +74,7 @@ func isSystem(p spec.Place) bool {
 const factoryDir = "/usr/share/factory"
 
 // isDir also counts a missing source that a service is to write to, for which the engine makes a directory.
-func isDir(p spec.Place) bool {
+func isDir(p spec.MountedPlace) bool {
 	info, err := os.Stat(p.Path)
 	if err != nil {
 		return !p.ReadOnly && p.Path != hostpath.Timezone
@@ -96,24 +96,24 @@ func IsOnNetwork(name string) bool {
 
 // resolveServices completes the requested services, and reads the definitions that they may keep instead.
 func (v observation) resolveServices(ctx context.Context) (err error) {
-	v.Parts = map[string]spec.Service{}
+	v.Definitions = map[string]spec.Service{}
 	for i, s := range v.Services {
 		v.Services[i], err = v.resolve(ctx, s)
 		if err != nil {
 			return err
 		}
 		isCompared := len(v.Record.Data[s.Name].Places) > 0 || v.Preview && s.Changed || v.Transaction() != project.Transaction{}
-		for _, id := range []string{v.Record.KeptParts[s.Name], v.Record.Runs[s.Name].Part} {
-			if id == "" || id == s.Part || !isCompared {
+		for _, id := range []string{v.Record.KeptDefinitions[s.Name], v.Record.Runs[s.Name].DefinitionID} {
+			if id == "" || id == s.DefinitionID || !isCompared {
 				continue
 			}
-			part, err := v.Local.Service(id)
+			definition, err := v.Local.Service(id)
 			if err != nil { // a turn has pruned it, so the service can keep only its image
 				continue
 			}
-			earlier := spec.Decode(part)
-			earlier.Part = id
-			v.Parts[id], err = v.resolve(ctx, earlier)
+			earlier := spec.Decode(definition)
+			earlier.DefinitionID = id
+			v.Definitions[id], err = v.resolve(ctx, earlier)
 			if err != nil {
 				return err
 			}
@@ -138,7 +138,7 @@ func (v observation) resolve(ctx context.Context, s spec.Service) (spec.Service,
 	add := func(kind spec.MountKind, targets ...string) {
 		for _, target := range targets {
 			if _, isTaken := s.MountAt(path.Clean(target)); !isTaken {
-				s.Mounts = append(s.Mounts, spec.Mount{Place: spec.Place{Target: path.Clean(target)}, Kind: kind})
+				s.Mounts = append(s.Mounts, spec.Mount{MountedPlace: spec.MountedPlace{Target: path.Clean(target)}, Kind: kind})
 			}
 		}
 	}
@@ -181,18 +181,18 @@ func (v observation) lentBy(ctx context.Context, from string, to spec.Service) (
 }
 
 func (v observation) mountOf(s spec.Service, entry spec.VolumeEntry) spec.Mount {
-	p := spec.Place{Target: path.Clean(entry.Target), ReadOnly: entry.ReadOnly}
+	p := spec.MountedPlace{Target: path.Clean(entry.Target), ReadOnly: entry.ReadOnly}
 	switch {
 	case entry.Type == types.VolumeTypeBind:
 		p.Source = path.Clean(entry.Source)
 		if relative, isShipped := strings.CutPrefix(entry.Source, spec.FilesPrefix); isShipped {
 			p.Source = v.Local.Path(project.FilesDir, relative)
 		}
-		return spec.Mount{Place: v.locate(p), CreatesSource: entry.CreatesSource()}
+		return spec.Mount{MountedPlace: v.locate(p), CreatesSource: entry.CreatesSource()}
 	case entry.Type != types.VolumeTypeVolume:
-		return spec.Mount{Place: p, Kind: spec.Transient}
+		return spec.Mount{MountedPlace: p, Kind: spec.Transient}
 	case entry.Source == "":
-		return spec.Mount{Place: p, Kind: spec.Inherited}
+		return spec.Mount{MountedPlace: p, Kind: spec.Inherited}
 	}
 	wanted := s.Volume(entry.Source)
 	p.Volume, p.Subpath = wanted.Name, entry.Volume.Subpath
@@ -201,5 +201,5 @@ func (v observation) mountOf(s spec.Service, entry spec.VolumeEntry) spec.Mount 
 	if wanted.BoundPath() != "" && p.Source == "" { // it does not exist yet
 		p.Path = PathOf(state.Volume{Resource: wanted}, p.Subpath)
 	}
-	return spec.Mount{Place: p}
+	return spec.Mount{MountedPlace: p}
 }

@@ -17,9 +17,9 @@ func TestWhichBindMountsAreData(t *testing.T) {
 		"/srv/db": true, "/etc/no-such-keys": true, "/tmp/var/lib/corebox/compose/shop/files/project/data": true,
 		"/etc/passwd": false, "/etc": false, "/": false, "/var/run/docker.sock": false, "/var/log/shop": false, "/usr/share": false,
 	} {
-		require.Equal(t, isData, !isSystem(spec.Place{Source: source, Path: source}), source)
+		require.Equal(t, isData, !isSystem(spec.MountedPlace{Source: source, Path: source}), source)
 	}
-	require.True(t, isSystem(spec.Place{Source: "/etc/no-such-keys", Path: "/etc/no-such-keys", ReadOnly: true}))
+	require.True(t, isSystem(spec.MountedPlace{Source: "/etc/no-such-keys", Path: "/etc/no-such-keys", ReadOnly: true}))
 }
 
 func TestAnAnonymousVolumeIsFoundBehindTheEnginesLink(t *testing.T) {

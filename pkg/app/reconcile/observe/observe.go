@@ -1,7 +1,7 @@
 // Package observe collects the facts about a project from the engine, the disk and the project's record. It changes
 // nothing and decides nothing, and it never takes an error for "nothing there".
 //
-// It runs on a node, in the helper process. Packages application, data, engine and inventory call it.
+// It runs on a node, in the helper process. Packages helper, engine and inventory call it, and so do the packages for backups.
 package observe
 
 import (
@@ -48,12 +48,12 @@ type Observer struct {
 func Request(l projectdir.Local, a project.Assignment, purpose spec.Purpose) (spec.Request, error) {
 	r := spec.Request{Purpose: purpose, Document: a.Document, Partial: a.Partial}
 	for _, assigned := range a.Services {
-		part, err := l.Service(assigned.Part)
+		definition, err := l.Service(assigned.DefinitionID)
 		if err != nil {
 			return r, fmt.Errorf("cannot read service %s: %w", assigned.Name, err)
 		}
-		s := spec.Decode(part)
-		s.Part, s.Changed, s.Balanced, s.Consent = assigned.Part, assigned.Changed, assigned.Balanced, assigned.Consent
+		s := spec.Decode(definition)
+		s.DefinitionID, s.Changed, s.Balanced, s.Consent = assigned.DefinitionID, assigned.Changed, assigned.Balanced, assigned.Consent
 		s.Limits = assigned.Limits
 		r.Services = append(r.Services, s)
 	}
@@ -76,19 +76,19 @@ func Preview(l projectdir.Local, o project.Outline) (spec.Request, error) {
 	if err != nil {
 		return r, err
 	}
-	for _, part := range o.Services {
-		s := spec.Decode(part)
+	for _, definition := range o.Services {
+		s := spec.Decode(definition)
 		s.Consent, s.Balanced = o.Consents.Of(s.Name), slices.Contains(o.Balanced, s.Name)
 		isAssigned := slices.ContainsFunc(a.Services, func(old project.Assigned) bool {
 			if old.Name != s.Name {
 				return false
 			}
-			before, err := l.Service(old.Part) // a turn downloads a damaged part again
-			return err == nil && old.Balanced == s.Balanced && bytes.Equal(spec.Encode(before.Outlined()), spec.Encode(part))
+			before, err := l.Service(old.DefinitionID) // a turn downloads a damaged definition again
+			return err == nil && old.Balanced == s.Balanced && bytes.Equal(spec.Encode(before.Outlined()), spec.Encode(definition))
 		})
 		s.Changed = !isAssigned || s.Consent != project.Consent{}
 		if s.Once {
-			s.Changed = a.Owes(part, o.Document, slices.Contains(o.Skipped, s.Name), o.Services)
+			s.Changed = a.Owes(definition, o.Document, slices.Contains(o.Skipped, s.Name), o.Services)
 		}
 		s.Limits.IsReturning, s.Postgres = slices.Contains(o.Returning, s.Name), o.Postgres[s.Name]
 		s.Redis = o.Redis[s.Name]
@@ -184,7 +184,7 @@ func Places(ctx context.Context, l projectdir.Local, volumes map[string]state.Vo
 
 // load reads the record of any group, and finds its places on the node.
 func (v observation) load(l projectdir.Local) (state.Record, error) {
-	asData := func(p spec.Place) spec.Place {
+	asData := func(p spec.MountedPlace) spec.MountedPlace {
 		p = v.locate(p)
 		p.IsSystem = p.IsSystem && isSpecial(p.Path) // release 0.5.0 has recorded sockets too
 		return p

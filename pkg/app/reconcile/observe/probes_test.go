@@ -16,7 +16,7 @@ import (
 func TestAContainersOutputLosesSecretsAndPasswords(t *testing.T) {
 	l := projectdir.Local{Root: t.TempDir(), Group: "shop"}
 	for name, data := range map[string][]byte{
-		l.PartPath("web"): project.Pack(spec.Encode(project.Service{Hidden: []string{"postgres://shop:in-a-url@db/shop", "1234"}})),
+		l.DefinitionPath("web"):                        project.Pack(spec.Encode(project.Service{Hidden: []string{"postgres://shop:in-a-url@db/shop", "1234"}})),
 		filepath.Join(l.Root, local.SecretsDir, "key"): []byte("of-the-cluster\n"),
 	} {
 		require.NoError(t, os.MkdirAll(filepath.Dir(name), 0o700))

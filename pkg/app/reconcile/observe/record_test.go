@@ -16,7 +16,7 @@ func TestThePlacesFromBeforeATransactionAreFoundOnTheNode(t *testing.T) {
 	require.NoError(t, os.MkdirAll(l.Path(), 0o700))
 	r, err := state.Load(l)
 	require.NoError(t, err)
-	r.Data["db"] = state.Data{Places: []spec.Place{{Target: "/data", Volume: "rows"}}}
+	r.Data["db"] = state.Data{Places: []spec.MountedPlace{{Target: "/data", Volume: "rows"}}}
 	r.Transaction = state.Transaction{Step: state.Trying, Before: r.Past()}
 	require.NoError(t, r.Save(l))
 	facts, err := Places(t.Context(), l, nil)

@@ -32,10 +32,10 @@ func (v observation) findRedis() {
 }
 
 // placesAfter returns the places that a service would have. It keeps its present place at the target of an anonymous volume.
-func (v observation) placesAfter(s spec.Service, present []spec.Place) (places []spec.Place) {
+func (v observation) placesAfter(s spec.Service, present []spec.MountedPlace) (places []spec.MountedPlace) {
 	for _, m := range s.Mounts {
 		if m.Kind == spec.Named {
-			places = append(places, m.Place)
+			places = append(places, m.MountedPlace)
 		}
 	}
 	for _, p := range present {
@@ -46,7 +46,7 @@ func (v observation) placesAfter(s spec.Service, present []spec.Place) (places [
 	return places
 }
 
-func redisFiles(storage project.RedisStorage, places []spec.Place) state.RedisFiles {
+func redisFiles(storage project.RedisStorage, places []spec.MountedPlace) state.RedisFiles {
 	files := state.RedisFiles{RedisStorage: storage, SnapshotOnNode: onNode(storage.Snapshot, places)}
 	loaded := []string{files.SnapshotOnNode}
 	if storage.AppendOnly {
@@ -68,7 +68,7 @@ func redisFiles(storage project.RedisStorage, places []spec.Place) state.RedisFi
 }
 
 // onNode returns "" for a path of a container that is in none of its places. Of two places at one target, the later counts.
-func onNode(name string, places []spec.Place) (found string) {
+func onNode(name string, places []spec.MountedPlace) (found string) {
 	deepest := ""
 	for _, p := range places {
 		if rest, isBelow := spec.Below(p.Target, name); isBelow && len(p.Target) >= len(deepest) {

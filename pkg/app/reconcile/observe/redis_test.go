@@ -19,7 +19,7 @@ func TestOnlyTheFilesThatRedisLoadsCount(t *testing.T) {
 	} {
 		dir := t.TempDir()
 		fsynctest.Write(t, dir, files)
-		places := []spec.Place{{Target: "/data", Path: dir}, {Target: "/", Path: t.TempDir()}}
+		places := []spec.MountedPlace{{Target: "/data", Path: dir}, {Target: "/", Path: t.TempDir()}}
 		storage := project.RedisStorage{Snapshot: "/data/dump.rdb", LogDir: "/data/appendonlydir", Log: "/data/appendonly.aof"}
 		require.Equal(t, want[0], !redisFiles(storage, places).Written.IsZero(), files)
 		storage.AppendOnly = true

@@ -32,7 +32,7 @@ func (o Observer) Sockets(ctx context.Context, c *state.Container) (state.Socket
 	return socketsOf(found.Container, c.Mounts), nil
 }
 
-func socketsOf(c container.InspectResponse, mounts []spec.Place) (s state.Sockets) {
+func socketsOf(c container.InspectResponse, mounts []spec.MountedPlace) (s state.Sockets) {
 	for port := range c.Config.ExposedPorts {
 		if !isIgnored(c, port.Num()) {
 			s.Declared = append(s.Declared, port.String())
@@ -81,10 +81,10 @@ func openPorts(table, inState, protocol string) (ports []string) {
 }
 
 // withSockets returns the mounts that have a listening socket of a table. /var/run is a link to /run in nearly all images.
-func withSockets(mounts []spec.Place, table string) []spec.Place {
+func withSockets(mounts []spec.MountedPlace, table string) []spec.MountedPlace {
 	resolved := func(name string) string { return strings.Replace(name+"/", "/var/run/", "/run/", 1) }
 	paths := listeningPaths(table)
-	return state.Without(mounts, func(m spec.Place) bool {
+	return state.Without(mounts, func(m spec.MountedPlace) bool {
 		return !slices.ContainsFunc(paths, func(socket string) bool { return strings.HasPrefix(resolved(socket), resolved(m.Target)) })
 	})
 }

@@ -22,30 +22,30 @@ func Encode[T any](value T) json.RawMessage {
 	return text
 }
 
-// Decode takes a part or its outline.
-func Decode(part project.Service) Service {
-	summary := part.Summary()
+// Decode takes a definition or its outline.
+func Decode(definition project.Service) Service {
+	summary := definition.Summary()
 	s := Service{
 		Digest: summary.Digest, Settings: summary.Settings, Command: summary.Command, NamedTargets: strings.Split(summary.NamedTargets, "\n"),
-		Image: Image{Name: part.ImageReference()}, Replicas: part.Scale(), Order: orderOf(part), ContainerName: part.ContainerName(),
-		Dependencies: part.Dependencies(), Hosts: part.Hosts(),
-		NetworkMode: part.NetworkMode(), Networks: part.Networks(), Ports: part.Bindings(), Exposed: part.Exposed(),
-		Volumes: part.Volumes(), Devices: part.Devices(), FileOwners: part.Owners(),
-		HasHealthcheck: summary.Healthcheck, HasLinks: part.HasLinks(), HasSchedule: part.Tasks().Job != nil,
+		Image: Image{Name: definition.ImageReference()}, Replicas: definition.Scale(), Order: orderOf(definition), ContainerName: definition.ContainerName(),
+		Dependencies: definition.Dependencies(), Hosts: definition.Hosts(),
+		NetworkMode: definition.NetworkMode(), Networks: definition.Networks(), Ports: definition.Bindings(), Exposed: definition.Exposed(),
+		Volumes: definition.Volumes(), Devices: definition.Devices(), FileOwners: definition.Owners(),
+		HasHealthcheck: summary.Healthcheck, HasLinks: definition.HasLinks(), HasSchedule: definition.Tasks().Job != nil,
 	}
-	part = part.WithTasks(project.Tasks{})                   // they have the password of its backups
-	part = part.WithOwners(nil)                              // other owners are no reason to restart it
-	part = part.WithEgressSettings(project.EgressSettings{}) // nor are these, whose effect is in a label
-	s.Service = &part
+	definition = definition.WithTasks(project.Tasks{})                   // they have the password of its backups
+	definition = definition.WithOwners(nil)                              // other owners are no reason to restart it
+	definition = definition.WithEgressSettings(project.EgressSettings{}) // nor are these, whose effect is in a label
+	s.Service = &definition
 	return s
 }
 
-func orderOf(part project.Service) Order {
-	parallelism := part.UpdateConfig().Parallelism
+func orderOf(definition project.Service) Order {
+	parallelism := definition.UpdateConfig().Parallelism
 	switch {
-	case part.StartsFirst():
+	case definition.StartsFirst():
 		return StartFirst
-	case part.Scale() < 2, parallelism != nil && *parallelism == 0:
+	case definition.Scale() < 2, parallelism != nil && *parallelism == 0:
 		return AtOnce
 	}
 	return OneByOne

@@ -9,8 +9,8 @@ import (
 	"github.com/corebox-os/corebox/pkg/model/project"
 )
 
-// A Place is a volume or a path of the node, at a target in a container.
-type Place struct {
+// A MountedPlace is a volume or a path of the node, at a target in a container.
+type MountedPlace struct {
 	Target   string `json:"target"`
 	Source   string `json:"source"` // on the node
 	Volume   string `json:"volume,omitempty"`
@@ -29,15 +29,15 @@ type Place struct {
 }
 
 // HasGeneratedName reports whether the engine has named the place's volume.
-func (p Place) HasGeneratedName() bool {
+func (p MountedPlace) HasGeneratedName() bool {
 	return len(p.Volume) == 64 && strings.Trim(p.Volume, "0123456789abcdef") == ""
 }
 
 // IsAnonymous reports whether it is a whole anonymous volume.
-func (p Place) IsAnonymous() bool { return p.HasGeneratedName() && p.Subpath == "" }
+func (p MountedPlace) IsAnonymous() bool { return p.HasGeneratedName() && p.Subpath == "" }
 
 // Inside returns the place that is at a relative path in this place.
-func (p Place) Inside(rest string) Place {
+func (p MountedPlace) Inside(rest string) MountedPlace {
 	p.Target, p.Subpath = path.Join(p.Target, rest), path.Join(p.Subpath, rest)
 	p.Location, p.Path = path.Join(p.Location, rest), path.Join(p.Path, rest)
 	if p.Shipped != "" {
@@ -47,7 +47,7 @@ func (p Place) Inside(rest string) Place {
 }
 
 // String names it for people.
-func (p Place) String() string {
+func (p MountedPlace) String() string {
 	switch {
 	case p.Shipped != "":
 		return DescribeShipped(p.Shipped)
@@ -61,7 +61,7 @@ func (p Place) String() string {
 
 // A Mount is a mount that the next container of a service will have. Only a Named mount has a Location.
 type Mount struct {
-	Place
+	MountedPlace
 	Kind          MountKind
 	CreatesSource bool
 }
@@ -113,7 +113,7 @@ func (s Service) MountOver(name string) (over Mount) {
 }
 
 // DataName returns the name that project.Service.Data has for a place of a service, or would have.
-func (s Service) DataName(p Place) string {
+func (s Service) DataName(p MountedPlace) string {
 	switch {
 	case p.HasGeneratedName(), p.Volume == "" && p.Source == "":
 		return "the volume at " + p.Target + " of " + s.Name
@@ -129,10 +129,10 @@ func (s Service) DataName(p Place) string {
 }
 
 // Redirect returns a service that has a place instead of its own mount at that target.
-func (s Service) Redirect(p Place) Service {
-	next := Mount{Place: p}
+func (s Service) Redirect(p MountedPlace) Service {
+	next := Mount{MountedPlace: p}
 	if p.IsAnonymous() {
-		next = Mount{Place: Place{Target: p.Target, ReadOnly: p.ReadOnly}, Kind: Inherited}
+		next = Mount{MountedPlace: MountedPlace{Target: p.Target, ReadOnly: p.ReadOnly}, Kind: Inherited}
 	}
 	others := slices.DeleteFunc(slices.Clone(s.Mounts), func(m Mount) bool { return m.Target == p.Target })
 	s.Mounts = append(others, next)

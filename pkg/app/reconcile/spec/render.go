@@ -24,22 +24,22 @@ func Render(group, secretsDir string, r Request) []byte {
 	return project.Render(group, secretsDir, r.Document, services, balanced)
 }
 
-// asDefined returns the service's part with the image and the mounts that a plan has given it.
+// asDefined returns the service's definition with the image and the mounts that a plan has given it.
 func (s Service) asDefined() project.Service {
-	part := s.WithImageReference(s.Image.Name)
+	definition := s.WithImageReference(s.Image.Name)
 	for _, p := range s.Redirected {
 		entry := VolumeEntry{Type: "volume", Target: p.Target, ReadOnly: p.ReadOnly}
 		switch {
 		case p.IsAnonymous():
 		case p.Volume != "":
 			entry.Source, entry.Volume.Subpath = "kept."+p.Volume, p.Subpath
-			part = part.WithVolume(entry.Source, Resource{Name: p.Volume, External: true})
+			definition = definition.WithVolume(entry.Source, Resource{Name: p.Volume, External: true})
 		case p.Shipped != "":
 			entry.Type, entry.Source = "bind", FilesPrefix+p.Shipped
 		default:
 			entry.Type, entry.Source = "bind", path.Join(p.Source, p.Subpath)
 		}
-		part = part.WithMount(entry)
+		definition = definition.WithMount(entry)
 	}
-	return part
+	return definition
 }

@@ -1,5 +1,5 @@
 // Package spec describes what a node is asked to run: services in typed form, the places that they mount,
-// and the compose.yaml that they make. It does no I/O. Package project defines the term part.
+// and the compose.yaml that they make. It does no I/O.
 //
 // It runs on a node, in the helper process. Package helper and most of its internal packages use these types.
 package spec
@@ -63,10 +63,10 @@ func (r Request) Transaction() project.Transaction {
 	return r.Services[0].Limits.Transaction
 }
 
-// A Service is a part, with the keys that decisions depend on decoded. Its slices and maps are shared, and never changed in place.
+// A Service is a service's definition, with the keys that decisions depend on decoded. Its slices and maps are shared, and never changed in place.
 type Service struct {
 	*project.Service
-	Part              string
+	DefinitionID      string
 	Changed, Balanced bool // see project.Assigned
 	Consent           project.Consent
 	Limits            project.Limits
@@ -95,13 +95,13 @@ type Service struct {
 	// Redis is set only in a preview. See project.Outline.
 	Redis *project.RedisStorage
 
-	// InPlaceOf is the assigned part, if a plan has given the service a later image, or the whole definition that has that image.
+	// InPlaceOf is the ID of the assigned definition, if a plan has given the service a later image, or the whole definition that has that image.
 	InPlaceOf string
 
 	// Mounts depend on the node and on the image, so package observe sets them. Each target is there once.
 	Mounts []Mount
 	// Redirected are the places that Redirect has put into Mounts.
-	Redirected []Place
+	Redirected []MountedPlace
 }
 
 // An Order is how the containers of a service ask to be replaced.

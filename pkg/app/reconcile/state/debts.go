@@ -22,7 +22,7 @@ func (r Record) NoteDebt(service string, debt datarecord.Service) {
 
 // LastSeen returns where the data in a path was last seen, or the zero value. A service without a record of its own goes by any
 // other that has written to the path, as under its former name or in the project that it adopts.
-func (f *Facts) LastSeen(r Record, service, path string) datarecord.Place {
+func (f *Facts) LastSeen(r Record, service, path string) datarecord.Entry {
 	all := []Data{r.Data[service]}
 	for _, record := range []Record{r, f.Donor} {
 		for _, name := range slices.Sorted(maps.Keys(record.Data)) {
@@ -36,7 +36,7 @@ func (f *Facts) LastSeen(r Record, service, path string) datarecord.Place {
 			}
 		}
 	}
-	return datarecord.Place{}
+	return datarecord.Entry{}
 }
 
 // LacksDisk reports whether the disk is missing on which any service has data in a path.

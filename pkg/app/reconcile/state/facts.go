@@ -38,13 +38,13 @@ type Facts struct {
 
 	Record   Record // up to date with the containers
 	Hold     project.Hold
-	Journal  Journal
+	Journal  OperationJournal
 	Entrance EntranceFacts
 	// Unreadable says why Record, Journal or Files may be incomplete.
 	Unreadable error
-	// Parts has the definitions that services have last run with or keep, where they differ from the requested definitions.
-	Parts  map[string]spec.Service
-	Booted map[string]bool // the services that a Boot has started
+	// Definitions has the definitions that services have last run with or keep, where they differ from the requested definitions.
+	Definitions map[string]spec.Service
+	Booted      map[string]bool // the services that a Boot has started
 
 	Others      Containers           // of the whole node: one-off containers, and the containers of other projects
 	Neighbours  map[string]Neighbour // the node's other groups, also deleted groups
@@ -91,7 +91,7 @@ type Facts struct {
 }
 
 // Places returns the places that a plan may ask about, some of them twice.
-func (f *Facts) Places() (places []spec.Place) {
+func (f *Facts) Places() (places []spec.MountedPlace) {
 	for _, r := range []Record{f.Record, f.Donor} {
 		for name, d := range r.Data {
 			s, _ := f.Find(name)
@@ -109,7 +109,7 @@ func (f *Facts) Places() (places []spec.Place) {
 		for _, m := range s.Mounts {
 			isConfig := m.ReadOnly && m.Volume == ""
 			if m.Kind == spec.Named && !m.IsSystem && !isConfig {
-				places = append(places, m.Place)
+				places = append(places, m.MountedPlace)
 			}
 			if m.Kind == spec.Inherited {
 				places = append(places, f.Anonymous(f.Record.Volumes[s.Name], m.Target)...)
@@ -121,18 +121,18 @@ func (f *Facts) Places() (places []spec.Place) {
 
 // Definition returns the definition that a service has last run with. If that is not known, the result has only a name.
 func (f *Facts) Definition(service string) spec.Service {
-	part := f.Record.Runs[service].Part
-	if s, isKnown := f.Parts[part]; isKnown {
+	definitionID := f.Record.Runs[service].DefinitionID
+	if s, isKnown := f.Definitions[definitionID]; isKnown {
 		return s
 	}
-	if s, isWanted := f.Find(service); isWanted && s.Part == part && part != "" {
+	if s, isWanted := f.Find(service); isWanted && s.DefinitionID == definitionID && definitionID != "" {
 		return s
 	}
 	return spec.Service{Service: &project.Service{Name: service}}
 }
 
 // ReadByDonor returns the path that a container of `docker compose up` only reads, where its successor has a relative mount.
-func (f *Facts) ReadByDonor(s spec.Service, m spec.Mount) (spec.Place, bool) {
+func (f *Facts) ReadByDonor(s spec.Service, m spec.Mount) (spec.MountedPlace, bool) {
 	donors := f.Others.Where(func(c *Container) bool { return c.IsByHand() && c.Project == s.Consent.Adopt })
 	for _, c := range donors.Of(s.Name) {
 		for _, place := range c.Mounts {
@@ -141,15 +141,15 @@ func (f *Facts) ReadByDonor(s spec.Service, m spec.Mount) (spec.Place, bool) {
 			}
 		}
 	}
-	return spec.Place{}, false
+	return spec.MountedPlace{}, false
 }
 
 // Anonymous returns the places of a service's last anonymous volumes at a target, also if a later revision mounted something else.
-func (f *Facts) Anonymous(volumes Volumes, target string) (places []spec.Place) {
+func (f *Facts) Anonymous(volumes Volumes, target string) (places []spec.MountedPlace) {
 	for _, number := range slices.Sorted(maps.Keys(volumes)) {
 		if name := volumes.At(number, target); name != "" && !project.IsScratchPath(target) {
 			volume, location := f.Volumes[name], spec.VolumeLocation(name, "")
-			places = append(places, spec.Place{Target: target, Source: volume.Mountpoint, Volume: name, Location: location, Path: cmp.Or(volume.Path, location)})
+			places = append(places, spec.MountedPlace{Target: target, Source: volume.Mountpoint, Volume: name, Location: location, Path: cmp.Or(volume.Path, location)})
 		}
 	}
 	return places
@@ -186,8 +186,8 @@ type Container struct {
 	Project, Group, Service, Number, ConfigHash string // its labels
 	IsOneOff, HasLock                           bool
 	Image                                       spec.Image
-	Mounts                                      []spec.Place // its volumes and bind mounts
-	Targets                                     []string     // of all its mounts
+	Mounts                                      []spec.MountedPlace // its volumes and bind mounts
+	Targets                                     []string            // of all its mounts
 	NetworkMode                                 string
 	Networks                                    []string
 	Ports                                       []container.PortSummary
@@ -219,7 +219,9 @@ func (c *Container) IsByHand() bool { return c.Group == "" && c.ConfigHash != ""
 // HasMounts reports whether the container has all of some.
 func (c *Container) HasMounts(mounts []mount.Mount) bool {
 	for _, m := range mounts {
-		if !slices.ContainsFunc(c.Mounts, func(has spec.Place) bool { return has.Target == m.Target && cmp.Or(has.Volume, has.Source) == m.Source }) {
+		if !slices.ContainsFunc(c.Mounts, func(has spec.MountedPlace) bool {
+			return has.Target == m.Target && cmp.Or(has.Volume, has.Source) == m.Source
+		}) {
 			return false
 		}
 	}
@@ -305,7 +307,7 @@ type Volume struct {
 
 // A Stray is what a container has written to its own layer while a place of it is empty, as with a mistyped target.
 type Stray struct {
-	Place spec.Place
+	Place spec.MountedPlace
 	Bytes uint64
 }
 

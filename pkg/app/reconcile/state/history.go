@@ -100,7 +100,7 @@ func (r Record) NoteWorking(service string) {
 	if run.KeepsImage { // the trial has only stopped or started it
 		return
 	}
-	delete(r.KeptParts, service)
+	delete(r.KeptDefinitions, service)
 	r.SetUnproven(service, false)
 }
 

@@ -4,9 +4,9 @@ import (
 	"github.com/corebox-os/corebox/pkg/app/reconcile/spec"
 )
 
-// A Journal is what the end of a move, a backup or a restore has to do, also after a power cut. Each entry is
+// An OperationJournal is what the end of a move, a backup or a restore has to do, also after a power cut. Each entry is
 // stored BEFORE it is needed. Release 0.5.0 can finish it too.
-type Journal struct {
+type OperationJournal struct {
 	Staging  []string           `json:"staging,omitempty"`  // directories to delete
 	Stopped  []string           `json:"stopped,omitempty"`  // containers to start, in this order
 	Swaps    []Swap             `json:"swaps,omitempty"`    // once they are stored, ALL of them are made
@@ -29,7 +29,7 @@ type Swap struct {
 // An Arrival is data that a move or a restore has brought for a revision.
 type Arrival struct {
 	Service  string
-	Place    spec.Place
+	Place    spec.MountedPlace
 	Location string // of Place
 	Revision int
 	// IsOfProject says that the node which it comes from had only the project's files there.

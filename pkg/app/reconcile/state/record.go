@@ -34,17 +34,17 @@ type Record struct {
 	Runs map[string]Run `json:"runs,omitempty"` // by service
 	// Writers has a History for each service that writes to a location.
 	Writers map[string][]History `json:"writers,omitempty"`
-	// KeptParts has, by service, the definition of a failed revision that has worked with its new image.
-	KeptParts map[string]string `json:"keptParts,omitempty"`
+	// KeptDefinitions has, by service, the definition of a failed revision that has worked with its new image.
+	KeptDefinitions map[string]string `json:"keptParts,omitempty"`
 	// Settled has, by service, what the revision in effect names, whatever runs.
 	Settled map[string]Definition `json:"settled,omitempty"`
 	// Claims has, by service, the named places that its last plan lets it write to. Other groups see them BEFORE it
 	// starts, and between the runs of a job.
-	Claims map[string]Claim `json:"claims,omitempty"`
+	Claims map[string]WriteClaim `json:"claims,omitempty"`
 	// Adopted has the places of another project that stand for locations of this project.
-	Adopted map[string]spec.Place `json:"adopted,omitempty"`
-	Trial   Trial                 `json:"trial,omitzero"`
-	Arrived Arrived               `json:"arrived,omitzero"`
+	Adopted map[string]spec.MountedPlace `json:"adopted,omitempty"`
+	Trial   TrialRecord                  `json:"trial,omitzero"`
+	Arrived Arrived                      `json:"arrived,omitzero"`
 	// Ceded has the locations that belong to their services, whatever the project has for them. See package shipping.
 	Ceded []string `json:"ceded,omitempty"`
 	// Restores has the last restore of each service.
@@ -75,22 +75,22 @@ func (a Arrived) Covers(revision int, location string) bool {
 	return revision != 0 && revision == a.Revision && slices.ContainsFunc(a.Locations, func(brought string) bool { return spec.IsBelow(brought, location) })
 }
 
-// A Claim stays after its service has left, for a group that adopts the data.
-type Claim struct {
-	Places   []spec.Place `json:"places"`
-	HasEnded bool         `json:"hasEnded,omitempty"`
+// A WriteClaim has the places that a service may write to. It stays after the service has left, for a group that adopts the data.
+type WriteClaim struct {
+	Places   []spec.MountedPlace `json:"places"`
+	HasEnded bool                `json:"hasEnded,omitempty"`
 }
 
 // Covers reports whether the claim is in force for a place.
-func (c Claim) Covers(p spec.Place) bool {
+func (c WriteClaim) Covers(p spec.MountedPlace) bool {
 	return !c.HasEnded && Data{Places: c.Places}.Has(p.Location)
 }
 
 // Data says where a service keeps its data.
 type Data struct {
-	Repository string       `json:"repository"` // of its image
-	Places     []spec.Place `json:"places"`     // that it can write to, or once could
-	Targets    []string     `json:"targets"`    // of all its mounts
+	Repository string              `json:"repository"` // of its image
+	Places     []spec.MountedPlace `json:"places"`     // that it can write to, or once could
+	Targets    []string            `json:"targets"`    // of all its mounts
 	// Writable are the paths below project.FilesDir that it could write to, in any revision.
 	Writable []string `json:"writable"`
 	// ArrivedFor is the revision for which a move or a restore has brought its data, until it has started.
@@ -108,7 +108,7 @@ type Data struct {
 
 // Has reports whether one of the places is at a location.
 func (d Data) Has(location string) bool {
-	return slices.ContainsFunc(d.Places, func(p spec.Place) bool { return p.Location == location })
+	return slices.ContainsFunc(d.Places, func(p spec.MountedPlace) bool { return p.Location == location })
 }
 
 // Volumes are the last anonymous volume that a service had at each target, by the number of its container.
@@ -125,7 +125,7 @@ func (v Volumes) At(number, target string) string {
 }
 
 // With returns a copy in which a container has a volume.
-func (v Volumes) With(number string, p spec.Place) Volumes {
+func (v Volumes) With(number string, p spec.MountedPlace) Volumes {
 	if v.At(number, p.Target) == p.Volume {
 		return v
 	}
@@ -154,7 +154,7 @@ type DocumentImages struct {
 
 // A Run is how a service was last started.
 type Run struct {
-	Part string `json:"part,omitempty"`
+	DefinitionID string `json:"part,omitempty"`
 	// Fingerprint identifies the definition from which Compose has made the containers with ConfigHash.
 	Fingerprint string       `json:"fingerprint,omitempty"`
 	ConfigHash  string       `json:"configHash,omitempty"`
@@ -172,8 +172,8 @@ type Run struct {
 	AdoptedFrom string `json:"adoptedFrom,omitempty"`
 }
 
-// A Trial is what the last trial is judged by, and what it has done that its revert cannot undo.
-type Trial struct {
+// A TrialRecord is what the last trial is judged by, and what it has done that its revert cannot undo.
+type TrialRecord struct {
 	Document   string `json:"document"`
 	Assignment string `json:"assignment"` // tells a resumed trial from the next turn for the same document
 	Partial    bool   `json:"partial,omitempty"`
@@ -214,7 +214,7 @@ type Donor struct {
 // Clone returns a record whose maps can be changed. None of them is nil.
 func (r Record) Clone() Record {
 	r.Data, r.Volumes, r.Runs = cloneMap(r.Data), cloneMap(r.Volumes), cloneMap(r.Runs)
-	r.Writers, r.KeptParts, r.Adopted = cloneMap(r.Writers), cloneMap(r.KeptParts), cloneMap(r.Adopted)
+	r.Writers, r.KeptDefinitions, r.Adopted = cloneMap(r.Writers), cloneMap(r.KeptDefinitions), cloneMap(r.Adopted)
 	r.Restores = cloneMap(r.Restores)
 	r.Claims, r.Settled = cloneMap(r.Claims), cloneMap(r.Settled)
 	return r
@@ -277,7 +277,7 @@ func (r Record) NoteStart(containers Containers, start Start) {
 			}
 		}
 	}
-	slices.SortFunc(now.Places, func(a, b spec.Place) int {
+	slices.SortFunc(now.Places, func(a, b spec.MountedPlace) int {
 		return cmp.Or(cmp.Compare(a.Target, b.Target), cmp.Compare(a.Source, b.Source))
 	})
 	slices.Sort(now.Targets)
@@ -291,7 +291,7 @@ func (r Record) NoteStart(containers Containers, start Start) {
 }
 
 // IsAdopted reports whether a place was another project's data, which it stays even in a system directory.
-func (r Record) IsAdopted(p spec.Place) bool {
+func (r Record) IsAdopted(p spec.MountedPlace) bool {
 	for _, adopted := range r.Adopted {
 		if spec.IsBelow(adopted.Location, p.Location) {
 			return true
@@ -329,7 +329,7 @@ func (r *Record) NoteArrival(a Arrival) {
 		r.Data[name] = d
 	}
 	d := r.Data[a.Service]
-	d.Places = append(Without(d.Places, func(p spec.Place) bool { return p.Target == a.Place.Target }), a.Place)
+	d.Places = append(Without(d.Places, func(p spec.MountedPlace) bool { return p.Target == a.Place.Target }), a.Place)
 	d.ArrivedFor = a.Revision
 	r.Data[a.Service] = d
 	if run, hasRun := r.Runs[a.Service]; hasRun {

@@ -46,10 +46,10 @@ type Exchange struct {
 
 // A Provenance is what the record says about a service's data. It goes aside with the data, and comes back with it.
 type Provenance struct {
-	Data       Data                 `json:"data"`
-	Writers    map[string][]History `json:"writers,omitempty"`
-	KeptPart   string               `json:"keptPart,omitempty"`
-	KeepsImage bool                 `json:"keepsImage,omitempty"`
+	Data           Data                 `json:"data"`
+	Writers        map[string][]History `json:"writers,omitempty"`
+	KeptDefinition string               `json:"keptPart,omitempty"`
+	KeepsImage     bool                 `json:"keepsImage,omitempty"`
 }
 
 // InEffect returns the last restore whose data the service has got and kept, or nil.
@@ -104,7 +104,7 @@ func (r Restore) Covers(location string) bool {
 func (r Record) ProvenanceOf(service string, restore Restore) *Provenance {
 	writers := maps.Clone(r.Writers)
 	maps.DeleteFunc(writers, func(location string, _ []History) bool { return !restore.Covers(location) })
-	return &Provenance{r.Data[service], writers, r.KeptParts[service], r.Runs[service].KeepsImage}
+	return &Provenance{r.Data[service], writers, r.KeptDefinitions[service], r.Runs[service].KeepsImage}
 }
 
 // NoteRestore follows the swaps that have installed or cancelled a restore.
@@ -123,8 +123,8 @@ func (r Record) NoteRestore(service string, restore Restore) {
 	run := r.Runs[service]
 	run.KeepsImage, run.MigratesUntil = known.KeepsImage, time.Time{}
 	r.Runs[service] = run
-	if known.KeptPart != "" {
-		r.KeptParts[service] = known.KeptPart
+	if known.KeptDefinition != "" {
+		r.KeptDefinitions[service] = known.KeptDefinition
 	}
 }
 

@@ -62,10 +62,10 @@ const TransactionMark = "+transaction"
 
 // Past has the parts of a Record that describe the data, and so go back with it.
 type Past struct {
-	Data      map[string]Data      `json:"data,omitempty"`
-	Runs      map[string]Run       `json:"runs,omitempty"`
-	Writers   map[string][]History `json:"writers,omitempty"`
-	KeptParts map[string]string    `json:"keptParts,omitempty"`
+	Data            map[string]Data      `json:"data,omitempty"`
+	Runs            map[string]Run       `json:"runs,omitempty"`
+	Writers         map[string][]History `json:"writers,omitempty"`
+	KeptDefinitions map[string]string    `json:"keptParts,omitempty"`
 }
 
 // Activity has the counters of a container since its start.
@@ -97,14 +97,14 @@ func (t Transaction) IsOf(r spec.Request) bool {
 // Past returns what a transaction has to remember of the record.
 func (r Record) Past() *Past {
 	r = r.Clone()
-	return &Past{r.Data, r.Runs, r.Writers, r.KeptParts}
+	return &Past{r.Data, r.Runs, r.Writers, r.KeptDefinitions}
 }
 
 // NoteRollBack follows the return of a transaction's data. A service that only the new version had keeps its places on record.
 func (r *Record) NoteRollBack(way WayBack) {
 	before := r.Transaction.Before
 	maps.Copy(r.Data, before.Data)
-	r.Runs, r.Writers, r.KeptParts = cloneMap(before.Runs), cloneMap(before.Writers), cloneMap(before.KeptParts)
+	r.Runs, r.Writers, r.KeptDefinitions = cloneMap(before.Runs), cloneMap(before.Writers), cloneMap(before.KeptDefinitions)
 	r.Trial.Traces, r.Trial.NewWriters = nil, nil
 	r.Unreported = nil // the old containers have their files again
 	r.Transaction.Step, r.Transaction.Before, r.Transaction.HasLeftovers = Returning, nil, len(way.Leftovers) > 0
@@ -133,7 +133,7 @@ type EntranceFacts struct {
 	// Remote has the locations on network file systems. They are known only to a trial.
 	Remote []string
 	// Sockets has, by service, the mounts in which it listens on a Unix socket. They are known only to a trial.
-	Sockets map[string][]spec.Place
+	Sockets map[string][]spec.MountedPlace
 	// Databases has, by service, the databases outside the application that its containers use. They are known only to a preview.
 	Databases map[string][]netip.AddrPort
 }

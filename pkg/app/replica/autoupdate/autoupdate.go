@@ -298,7 +298,7 @@ func (c tags) pastDigests(ctx context.Context, group, name string) (digests []st
 		m, _ := c.Manifest(ctx, group, r) // catalog.TagCheck.Tried has the digests of automatic updates too
 		for _, e := range m.Services {
 			if e.Name == name {
-				s, _ := c.Service(ctx, group, e.Part) // likewise
+				s, _ := c.Service(ctx, group, e.DefinitionID) // likewise
 				digests = append(digests, s.ImageDigest())
 			}
 		}

@@ -26,11 +26,11 @@ func TestAnOpenCopyIsWarnedOfUntilItIsConfined(t *testing.T) {
 	u := autoUpdater{store: store, replica: Replica{Name: "a"}}
 	findingsAt := func(number int, label string) []finding.Finding {
 		web := project.Placement{Name: "web"}
-		text := project.Manifest{Compose: project.Format, Services: []project.Entry{{Placement: web, Part: label}}}.Encode()
+		text := project.Manifest{Compose: project.Format, Services: []project.Entry{{Placement: web, DefinitionID: label}}}.Encode()
 		r := rollout.Revision{Number: number, Digest: records.Digest(text), Services: []project.Placement{web}}
-		part, err := json.Marshal(project.Service{Name: "web"}.WithEgress(label))
+		plain, err := json.Marshal(project.Service{Name: "web"}.WithEgress(label))
 		require.NoError(t, err)
-		put(keys.Part("staging", label), string(project.Pack(part)))
+		put(keys.Definition("staging", label), string(project.Pack(plain)))
 		put(keys.Document("staging", r.Digest), string(text))
 		put(keys.Terms("staging"), records.Encode(project.Terms{Causes: map[int]project.Cause{number: {CopyOf: "shop"}}}))
 		put(keys.Specs+"staging", records.Encode(rollout.Group{Revisions: []rollout.Revision{r}}))

@@ -15,7 +15,7 @@ import (
 )
 
 // tieCompanions amends the stable revisions that a release up to 0.5.0 has stored. In such a revision, a service that reads
-// another's data has no home, and would start without that data on a node that joins. Their documents stay, and so does
+// another's data has no data node, and would start without that data on a node that joins. Their documents stay, and so does
 // what each node runs. It reports whether all are amended.
 func (c *coordinator) tieCompanions(ctx context.Context) (isDone bool, err error) {
 	tied := map[string]int{}
@@ -48,7 +48,7 @@ func (c *coordinator) tieCompanions(ctx context.Context) (isDone bool, err error
 
 // withTies fails only with the store: a damaged project must not hold up other groups.
 func (c *coordinator) withTies(ctx context.Context, name string, r rollout.Revision) (services []project.Placement, isChanged bool, err error) {
-	if !slices.ContainsFunc(r.Services, func(p project.Placement) bool { return p.Home != project.Home{} }) {
+	if !slices.ContainsFunc(r.Services, func(p project.Placement) bool { return p.DataNode != project.DataNode{} }) {
 		return nil, false, nil
 	}
 	text, err := keys.Get(ctx, c.store, keys.Document(name, r.Digest))
@@ -58,7 +58,7 @@ func (c *coordinator) withTies(ctx context.Context, name string, r rollout.Revis
 	}
 	pl := placement.Request{Selector: r.Selector, Nodes: slices.Collect(maps.Values(c.Nodes))}
 	for i, e := range m.Services {
-		packed, err := keys.Get(ctx, c.store, keys.Part(name, e.Part))
+		packed, err := keys.Get(ctx, c.store, keys.Definition(name, e.DefinitionID))
 		if err != nil {
 			return nil, false, err
 		}
@@ -69,7 +69,7 @@ func (c *coordinator) withTies(ctx context.Context, name string, r rollout.Revis
 	pl.TieCompanions()
 	for i, e := range pl.Entries {
 		services = append(services, e.Placement)
-		isChanged = isChanged || e.Home != r.Services[i].Home
+		isChanged = isChanged || e.DataNode != r.Services[i].DataNode
 	}
 	return services, isChanged, nil
 }

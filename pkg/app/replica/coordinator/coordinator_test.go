@@ -33,7 +33,7 @@ func TestANewNameWaitsForTheLockOfANodeThatIsDown(t *testing.T) {
 	f.put(layout.Live+"up", `{"compose":7}`)
 	f.put(layout.Progress+"up", "{}")
 	require.NoError(t, f.setProject(project.Service{Name: "old", Lock: &project.Lock{Name: "shop-old"}}))
-	held := project.Share{Document: f.open().Groups["shop"].Latest().Digest, Services: 1}
+	held := project.AssignmentRef{Document: f.open().Groups["shop"].Latest().Digest, Services: 1}
 	f.put(layout.Progress+"down", records.Encode(rollout.Progress{Held: map[string]string{"shop": held.String()}}))
 	require.NoError(t, f.setProject(project.Service{Name: "new", Lock: &project.Lock{Name: "shop-new"}}))
 
@@ -48,7 +48,7 @@ func TestANewNameWaitsForTheLockOfANodeThatIsDown(t *testing.T) {
 	_, err = c.work(t.Context())
 	require.NoError(t, err)
 	require.Equal(t, project.Bars{"shop": {Held: held.Document, Stop: project.StopAllBut(c.Groups["shop"].Latest().Digest, nil).String()}}, c.Bars["down"])
-	require.Zero(t, project.ParseShare(c.Progress["up"].Turn.Moves["shop"].Digest).Services)
+	require.Zero(t, project.ParseAssignmentRef(c.Progress["up"].Turn.Moves["shop"].Digest).Services)
 }
 
 func TestAStoppedJobBeginsAnew(t *testing.T) {
@@ -92,13 +92,13 @@ func (f *fleet) setProject(s project.Service) error {
 	if err != nil {
 		return err
 	}
-	entry := project.Entry{Placement: project.Placement{Name: s.Name}, Part: records.Digest(plain)[:32]}
+	entry := project.Entry{Placement: project.Placement{Name: s.Name}, DefinitionID: records.Digest(plain)[:32]}
 	text := project.Manifest{Compose: project.Format, Services: []project.Entry{entry}}.Encode()
 	history := f.open().Groups["shop"]
 	history.Revisions = append(history.Revisions, rollout.Revision{
 		Number: history.Latest().Number + 1, Digest: records.Digest(text), Parallel: 1, Timeout: time.Minute, Services: []project.Placement{entry.Placement},
 	})
-	f.put(keys.Part("shop", entry.Part), string(project.Pack(plain)))
+	f.put(keys.Definition("shop", entry.DefinitionID), string(project.Pack(plain)))
 	f.put(keys.Document("shop", records.Digest(text)), string(text))
 	f.put(keys.Specs+"shop", records.Encode(history))
 	return nil

@@ -19,7 +19,7 @@ import (
 )
 
 // This file gives the coordinator what the order of a change depends on. It reads that from the
-// services' parts, so it also knows it of revisions that release 0.4.0 has stored.
+// services' definitions, so it also knows it of revisions that release 0.4.0 has stored.
 
 // known reads the revisions of the groups that are not at rest, unless it has them.
 func (c *coordinator) known(ctx context.Context, state rollout.State) (stage.Known, error) {
@@ -28,12 +28,12 @@ func (c *coordinator) known(ctx context.Context, state rollout.State) (stage.Kno
 		if atRest(state, name) {
 			continue
 		}
-		byPart := map[string]stage.Details{}
+		byDefinition := map[string]stage.Details{}
 		for _, r := range group.Revisions {
 			list, isKnown := c.details[r.Digest]
 			if !isKnown && len(r.Services) > 0 {
 				var err error
-				list, err = readDetails(ctx, c.store, name, r.Digest, byPart)
+				list, err = readDetails(ctx, c.store, name, r.Digest, byDefinition)
 				if err != nil {
 					return stage.Known{}, err
 				}
@@ -87,23 +87,23 @@ func atRest(state rollout.State, name string) bool {
 	return status.Phase != rollout.Rolling && !slices.ContainsFunc(status.Members, func(m rollout.Member) bool { return m.Standing != rollout.Current })
 }
 
-// readDetails fails only with the store. No node can get a part that is lost or damaged, and it must not hold up other groups.
-func readDetails(ctx context.Context, store clientv3.KV, group, digest string, byPart map[string]stage.Details) (list []stage.Details, err error) {
+// readDetails fails only with the store. No node can get a definition that is lost or damaged, and it must not hold up other groups.
+func readDetails(ctx context.Context, store clientv3.KV, group, digest string, byDefinition map[string]stage.Details) (list []stage.Details, err error) {
 	text, err := keys.Get(ctx, store, keys.Document(group, digest))
 	if err != nil {
 		return nil, err
 	}
 	m, _ := project.ParseManifest(text)
 	for _, e := range m.Services {
-		if _, read := byPart[e.Part]; !read {
-			packed, err := keys.Get(ctx, store, keys.Part(group, e.Part))
+		if _, read := byDefinition[e.DefinitionID]; !read {
+			packed, err := keys.Get(ctx, store, keys.Definition(group, e.DefinitionID))
 			if err != nil {
 				return nil, err
 			}
 			s, _ := project.ParseService(packed)
-			byPart[e.Part] = stage.DetailsOf(e.Part, s)
+			byDefinition[e.DefinitionID] = stage.DetailsOf(e.DefinitionID, s)
 		}
-		d := byPart[e.Part]
+		d := byDefinition[e.DefinitionID]
 		d.Mode, d.IsSkipped = fmt.Sprint(e.Balanced, m.ConsentOf(e)), m.Skips(e)
 		list = append(list, d)
 	}

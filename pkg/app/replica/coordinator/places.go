@@ -26,7 +26,7 @@ func (c *coordinator) sweepPlaces(ctx context.Context) error {
 		}
 	}
 	for node := range c.Places {
-		if _, isMember := c.Nodes[node]; isMember || c.IsHome(node) {
+		if _, isMember := c.Nodes[node]; isMember || c.IsDataNode(node) {
 			continue
 		}
 		if _, err := c.write(ctx, clientv3.OpDelete(layout.Places+node), keys.Unchanged(layout.Nodes+node, 0)); err != nil {

@@ -23,7 +23,7 @@ func TestPaidDebtsAndTheRecordsOfRemovedNodesAreDeleted(t *testing.T) {
 	f.put(layout.Places+"removed", "{}")
 
 	c := f.coordinator(t.Context())
-	c.Rollouts["wiki"] = rollout.Rollout{Stable: rollout.Revision{Services: []project.Placement{{Name: "db", Home: project.Home{Node: "lost"}}}}}
+	c.Rollouts["wiki"] = rollout.Rollout{Stable: rollout.Revision{Services: []project.Placement{{Name: "db", DataNode: project.DataNode{Node: "lost"}}}}}
 	require.NoError(t, c.sweepPlaces(t.Context()))
 
 	after := f.open()

@@ -1,6 +1,6 @@
 // Package blobstore keeps the built images of Compose groups on the replicas, as files that are named by
-// their digests. It is also the client of all that a replica serves for groups. Package depot decides who may ask.
-// The Store runs in a replica's noded, for the depot. The catalog on the workstation and the follower on each node are the clients.
+// their digests. It is also the client of all that a replica serves for groups. Package blobserver decides who may ask.
+// The Store runs in a replica's noded, for the blob server. The catalog on the workstation and the follower on each node are the clients.
 package blobstore
 
 import (
@@ -25,9 +25,9 @@ import (
 
 // The paths of a replica are Path + GROUP/KIND/ID, on layout.JoinPort.
 const (
-	Path  = "/v1/groups/"
-	Parts = "parts"
-	Blobs = "blobs"
+	Path        = "/v1/groups/"
+	Definitions = "parts"
+	Blobs       = "blobs"
 	// Backups, with no ID, has the project.Backup that the group's services inherit, with its credentials.
 	Backups = "backups"
 )

@@ -1,7 +1,7 @@
 // Package gateway writes groups for deployers, on a replica. The store's policy knows only keys, and
 // whoever may write a group's key could choose its selector, and so become root on any node.
 // See docs/adr/0068-deployers.md.
-// The depot calls its server in noded. On the workstation, the catalog uses its client and its checks.
+// Package blobserver calls its server in noded. On the workstation, the catalog uses its client and its checks.
 package gateway
 
 import (
@@ -52,10 +52,10 @@ type Deployer struct {
 	Store  *clientv3.Client // with the role operator
 }
 
-// owns reports whether a key or a range lies within the documents or the parts of one of its groups.
+// owns reports whether a key or a range lies within the documents or the definitions of one of its groups.
 func (who Deployer) owns(key, end []byte) bool {
 	return slices.ContainsFunc(who.Groups, func(group string) bool {
-		return within(key, end, keys.Document(group, "")) || within(key, end, keys.Part(group, ""))
+		return within(key, end, keys.Document(group, "")) || within(key, end, keys.Definition(group, ""))
 	})
 }
 

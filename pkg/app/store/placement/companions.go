@@ -11,14 +11,14 @@ import (
 
 // This file keeps a service with another whose data it mounts, or which it can reach only on its own node.
 
-// TieCompanions gives such a service the other's home, so that no node which matches later gets it alone.
+// TieCompanions gives such a service the other's data node, so that no node which matches later gets it alone.
 func (p Request) TieCompanions() {
 	for tied := true; tied; { // a companion may have companions
 		tied = false
 		for i := range p.Entries {
 			for j, other := range p.Entries {
 				if p.mayTie(i) && p.accompanies(i, j) {
-					p.Entries[i].Home, tied = other.Home, true
+					p.Entries[i].DataNode, tied = other.DataNode, true
 				}
 			}
 		}
@@ -27,24 +27,24 @@ func (p Request) TieCompanions() {
 
 func (p Request) mayTie(i int) bool {
 	s := p.Services[i]
-	if p.Entries[i].Home != (project.Home{}) || s.PerNode || s.Lock != nil {
+	if p.Entries[i].DataNode != (project.DataNode{}) || s.PerNode || s.Lock != nil {
 		return false
 	}
 	// Releases up to 0.5.0 tied none. A tie without an effect would make their unchanged project a new revision.
-	keepsRevision := p.Unchanged && p.earlier(s.Name).Home == project.Home{} && len(p.NodesOf(i)) == 1
+	keepsRevision := p.Unchanged && p.earlier(s.Name).DataNode == project.DataNode{} && len(p.NodesOf(i)) == 1
 	return !keepsRevision
 }
 
-// accompanies reports whether the ith service belongs on the home of the jth. A service whose file asks for other
+// accompanies reports whether the ith service belongs on the data node of the jth. A service whose file asks for other
 // nodes does not, and is refused with the ways to get what it asks for.
 func (p Request) accompanies(i, j int) bool {
 	s, other, nodes := p.Services[i], p.Services[j], p.NodesOf(i)
-	canRunThere := slices.ContainsFunc(nodes, func(n registry.Node) bool { return homeOf(n) == p.Entries[j].Home })
+	canRunThere := slices.ContainsFunc(nodes, func(n registry.Node) bool { return asDataNode(n) == p.Entries[j].DataNode })
 	if !canRunThere || !needs(s, other) {
 		return false
 	}
 	old := p.earlier(s.Name)
-	wasConfined := old.Home != project.Home{} || old.IsTied || old.Beside[other.Name] != ""
+	wasConfined := old.DataNode != project.DataNode{} || old.IsTied || old.Beside[other.Name] != ""
 	isNew := old.Name == ""
 	isPlacedAlike := slices.Equal(p.Entries[i].Constraints, p.Entries[j].Constraints)
 	return len(nodes) == 1 || s.Once || wasConfined || isNew && isPlacedAlike
@@ -66,12 +66,12 @@ func (p Request) earlier(name string) Earlier {
 // node. So a file without constraints can still grow when the cluster has.
 func (p Request) besideEarlierData(i int, nodes []registry.Node) []registry.Node {
 	old := p.earlier(p.Entries[i].Name)
-	ranEverywhere := old.Name != "" && old.Home == project.Home{}
+	ranEverywhere := old.Name != "" && old.DataNode == project.DataNode{}
 	if ranEverywhere || slices.ContainsFunc(p.Entries, func(e project.Entry) bool { return len(e.Constraints) > 0 }) {
 		return nodes
 	}
 	withData := slices.DeleteFunc(slices.Clone(nodes), func(n registry.Node) bool {
-		return !slices.ContainsFunc(p.Before, func(other Earlier) bool { return len(other.Data) > 0 && other.Home == homeOf(n) })
+		return !slices.ContainsFunc(p.Before, func(other Earlier) bool { return len(other.Data) > 0 && other.DataNode == asDataNode(n) })
 	})
 	if len(withData) == 1 {
 		return withData
@@ -97,11 +97,11 @@ func (p Request) splits(i int) (all []split) {
 		if data == "" || s.PerNode {
 			continue
 		}
-		didShare := p.earlier(s.Name).SharedWith(p.earlier(writer.Name).Service) != ""
+		wasShared := p.earlier(s.Name).SharedWith(p.earlier(writer.Name).Service) != ""
 		for _, n := range p.NodesOf(i) {
 			wasApart := slices.Contains(p.Ran[s.Name], n.Name) && !slices.Contains(p.Ran[writer.Name], n.Name)
 			if !p.runsOn(writer.Name, n) {
-				all = append(all, split{n.Name, writer.Name, data, didShare && wasApart})
+				all = append(all, split{n.Name, writer.Name, data, wasShared && wasApart})
 			}
 		}
 	}

@@ -22,15 +22,15 @@ func mounting(name, source string, data ...string) project.Service {
 
 // next returns the request that follows a placed one, on some nodes.
 func (p Request) next(nodes string, services ...project.Service) Request {
-	next := Request{Group: "shop", Services: services, Running: p.Services, Homes: map[string]project.Home{}, Ran: map[string][]string{}}
+	next := Request{Group: "shop", Services: services, Running: p.Services, DataNodes: map[string]project.DataNode{}, Ran: map[string][]string{}}
 	next.Hash = func(name []byte) string { return string(name) }
-	maps.Copy(next.Homes, p.Homes)
+	maps.Copy(next.DataNodes, p.DataNodes)
 	for name := range strings.FieldsSeq(nodes) {
 		next.Nodes = append(next.Nodes, withFacts(registry.Node{Name: name}))
 	}
 	p.Nodes = next.Nodes
 	for i, s := range p.Services {
-		next.Before = append(next.Before, Earlier{Service: s, Home: p.Entries[i].Home})
+		next.Before = append(next.Before, Earlier{Service: s, DataNode: p.Entries[i].DataNode})
 		next.Ran[s.Name] = namesOf(p.NodesOf(i))
 	}
 	for _, s := range services {
@@ -48,12 +48,12 @@ func (p Request) constrain(t *testing.T, nodes ...string) Request {
 	return p
 }
 
-func (p Request) placed(t *testing.T) (homes []string) {
+func (p Request) placed(t *testing.T) (dataNodes []string) {
 	require.NoError(t, p.Place())
 	for _, e := range p.Entries {
-		homes = append(homes, e.Home.Node)
+		dataNodes = append(dataNodes, e.DataNode.Node)
 	}
-	return homes
+	return dataNodes
 }
 
 func TestASecondNodeSeparatesNothing(t *testing.T) {
@@ -81,7 +81,7 @@ func TestAProjectOfAnEarlierReleaseIsTiedOnlyWhereItCannotRun(t *testing.T) {
 func TestSharedDataIsSplitOnlyWithConsent(t *testing.T) {
 	for _, c := range []struct {
 		writer, other project.Service
-		shares        bool
+		isShared      bool
 	}{
 		{mounting("a", "./files/project/media", "./media"), mounting("b", "./files/project/media", "./media"), true},
 		{mounting("a", "./files/project/media", "./media"), mounting("b", "./files/project"), true},
@@ -93,7 +93,7 @@ func TestSharedDataIsSplitOnlyWithConsent(t *testing.T) {
 		{mounting("a", "/srv/a", "/srv/a", "the volume a"), mounting("b", "./files/project"), false},
 	} {
 		err := Request{}.next("n1 n2", c.writer, c.other).constrain(t, "n1", "n2").Place()
-		if !c.shares {
+		if !c.isShared {
 			require.NoError(t, err)
 			continue
 		}

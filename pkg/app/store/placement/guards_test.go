@@ -15,7 +15,7 @@ import (
 func onNode(node string, services ...project.Service) Request {
 	p := Request{
 		Services: services, Nodes: []registry.Node{withFacts(registry.Node{Name: node})},
-		Homes: map[string]project.Home{}, Hash: func(name []byte) string { return string(name) },
+		DataNodes: map[string]project.DataNode{}, Hash: func(name []byte) string { return string(name) },
 	}
 	for _, s := range services {
 		p.Entries = append(p.Entries, project.Entry{Placement: project.Placement{Name: s.Name}})
@@ -36,10 +36,10 @@ func TestASelectorMustMatchANode(t *testing.T) {
 }
 
 func TestDataStaysOnTheFirstOfTwoNodes(t *testing.T) {
-	homes := map[string]project.Home{"data": {Node: "n1", Machine: "a"}}
-	e, err := placeOne(t, project.Service{Data: []string{"data"}}, homes, nil, "n1/a/db=yes", "n2/b/db=yes")
+	dataNodes := map[string]project.DataNode{"data": {Node: "n1", Machine: "a"}}
+	e, err := placeOne(t, project.Service{Data: []string{"data"}}, dataNodes, nil, "n1/a/db=yes", "n2/b/db=yes")
 	require.NoError(t, err)
-	require.Equal(t, "n1", e.Home.Node)
+	require.Equal(t, "n1", e.DataNode.Node)
 }
 
 func TestNoServiceOrAddressGetsAnotherLock(t *testing.T) {
@@ -68,14 +68,14 @@ func TestWhichServiceLeavesDataBehind(t *testing.T) {
 	pg := func(name string, data ...string) project.Service {
 		return project.Service{Name: name, Images: []project.Image{{Name: "pg"}}, Data: data}
 	}
-	db := Earlier{Service: pg("db", "data"), Home: project.Home{Node: "n1"}}
+	db := Earlier{Service: pg("db", "data"), DataNode: project.DataNode{Node: "n1"}}
 	for name, c := range map[string]struct {
 		before  []Earlier
 		next    Request
 		refused bool
 	}{
 		"a successor on another node":  {[]Earlier{db}, onNode("n2", pg("sql")), true},
-		"one that had no data":         {[]Earlier{{Service: pg("db"), Home: db.Home}}, onNode("n2", pg("db")), false},
+		"one that had no data":         {[]Earlier{{Service: pg("db"), DataNode: db.DataNode}}, onNode("n2", pg("db")), false},
 		"one with data on every node":  {[]Earlier{{Service: db.Service}}, onNode("n2", pg("db")), false},
 		"one that was there before":    {[]Earlier{db, {Service: pg("sql")}}, onNode("n2", pg("sql")), false},
 		"a second one beside it":       {[]Earlier{db}, onNode("n1", pg("db"), pg("sql")), false},
@@ -101,16 +101,16 @@ func TestOnlyAReplicaGetsThePrivateValuesOfManagers(t *testing.T) {
 	}
 }
 
-func TestARestoreIsAdvisedOnlyForALostHomeWithABackup(t *testing.T) {
+func TestARestoreIsAdvisedOnlyForALostDataNodeWithABackup(t *testing.T) {
 	saved := project.Service{Inherited: &project.Backup{}}
 	for name, c := range map[string]struct {
 		before Earlier
 		want   string
 	}{
-		"its home is gone": {Earlier{Service: saved, Home: project.Home{Node: "n2"}}, "n2 is gone"},
-		"its home is left": {Earlier{Service: saved, Home: project.Home{Node: "n1"}}, "shows the labels"},
+		"its home is gone": {Earlier{Service: saved, DataNode: project.DataNode{Node: "n2"}}, "n2 is gone"},
+		"its home is left": {Earlier{Service: saved, DataNode: project.DataNode{Node: "n1"}}, "shows the labels"},
 		"it had no home":   {Earlier{Service: saved}, "shows the labels"},
-		"it had no backup": {Earlier{Home: project.Home{Node: "n2"}}, "shows the labels"},
+		"it had no backup": {Earlier{DataNode: project.DataNode{Node: "n2"}}, "shows the labels"},
 	} {
 		p := onNode("n1")
 		p.Selector, p.Before = selector(t, "role=web"), []Earlier{c.before}
@@ -121,7 +121,7 @@ func TestARestoreIsAdvisedOnlyForALostHomeWithABackup(t *testing.T) {
 func TestAnAnonymousVolumeSurvivesARenameOnlyIfItsNodeHandsItOver(t *testing.T) {
 	const volume = "the volume at /data of "
 	p := onNode("n1", project.Service{Name: "new", Data: []string{volume + "new"}})
-	old := Earlier{Service: project.Service{Name: "old", Data: []string{volume + "old"}}, Home: project.Home{Node: "n1"}}
+	old := Earlier{Service: project.Service{Name: "old", Data: []string{volume + "old"}}, DataNode: project.DataNode{Node: "n1"}}
 	require.True(t, p.leavesUnnoticed(0, old))
 	p.Online = []string{"n1"}
 	require.False(t, p.leavesUnnoticed(0, old))

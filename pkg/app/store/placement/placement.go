@@ -1,7 +1,6 @@
 // Package placement decides on which nodes the services of a Compose project run, and refuses a project
 // that cannot work there. It has no I/O. Package catalog calls it before it stores a revision.
-// Package project defines the terms part, home and earn.
-// It runs on the workstation, and on the replicas, where the coordinator and the depot call it.
+// It runs on the workstation, and on the replicas, where the coordinator and the blob server call it.
 package placement
 
 import (
@@ -19,17 +18,17 @@ import (
 
 // A Request is a project and the nodes of a cluster.
 type Request struct {
-	Group    string
-	Words    advice.Words // of the advice in refusals
-	Selector rollout.Selector
-	Entries  []project.Entry
-	Services []project.Service // in the order of Entries
-	Before   []Earlier         // of the last revision
-	Running  []project.Service // of the revisions that nodes may have
-	Homes    map[string]project.Home
-	Hash     func([]byte) string // for the keys of Homes
-	MayMove  []string            // the services that may start without their data, or whose data is brought
-	MaySplit []string            // the services that may be separated from data that they share
+	Group     string
+	Words     advice.Words // of the advice in refusals
+	Selector  rollout.Selector
+	Entries   []project.Entry
+	Services  []project.Service // in the order of Entries
+	Before    []Earlier         // of the last revision
+	Running   []project.Service // of the revisions that nodes may have
+	DataNodes map[string]project.DataNode
+	Hash      func([]byte) string // for the keys of DataNodes
+	MayMove   []string            // the services that may start without their data, or whose data is brought
+	MaySplit  []string            // the services that may be separated from data that they share
 
 	Ran       map[string][]string // the nodes of each service in the revision in effect
 	Unchanged bool                // that revision has the same services
@@ -42,14 +41,16 @@ type Request struct {
 // Earlier is a service of another revision.
 type Earlier struct {
 	project.Service
-	Home project.Home
-	// IsTied says that it has a home, even if the coordinator has only given it that home afterwards.
+	DataNode project.DataNode
+	// IsTied says that it has a data node, even if the coordinator has only chosen that node afterwards.
 	IsTied bool
 	// Unguarded says that its node cannot be relied on to refuse a loss: it is down, or may not know the service by this name.
 	Unguarded bool
 }
 
-func homeOf(n registry.Node) project.Home { return project.Home{Node: n.Name, Machine: n.MachineID} }
+func asDataNode(n registry.Node) project.DataNode {
+	return project.DataNode{Node: n.Name, Machine: n.MachineID}
+}
 
 func namesOf(nodes []registry.Node) (names []string) {
 	for _, n := range nodes {
@@ -74,7 +75,7 @@ func (p Request) runsOn(service string, n registry.Node) bool {
 	return i >= 0 && p.Entries[i].Matches(n.Labels)
 }
 
-// Place completes Entries and Homes.
+// Place completes Entries and DataNodes.
 func (p Request) Place() error {
 	for _, name := range p.MayMove {
 		if p.index(name) < 0 {
@@ -84,14 +85,14 @@ func (p Request) Place() error {
 	if !slices.ContainsFunc(p.Nodes, func(n registry.Node) bool { return p.Selector.Matches(n.Labels) }) {
 		way := "'nodectl nodes' shows the labels"
 		for _, s := range p.Before {
-			if s.Home.Node != "" && p.isGone(s.Home) && s.Tasks().Backup != nil {
-				way = fmt.Sprintf("%s is gone, so restore a backup with %s", s.Home.Node, p.Words.Quote("restore", p.Group, "--to", "NODE"))
+			if s.DataNode.Node != "" && p.isGone(s.DataNode) && s.Tasks().Backup != nil {
+				way = fmt.Sprintf("%s is gone, so restore a backup with %s", s.DataNode.Node, p.Words.Quote("restore", p.Group, "--to", "NODE"))
 			}
 		}
 		return fmt.Errorf("the selector %q matches no node; %s", p.Selector, way)
 	}
 	for i := range p.Entries {
-		p.Entries[i].Home = project.Home{}
+		p.Entries[i].DataNode = project.DataNode{}
 	}
 	if err := p.forEach(p.checkMatch, p.checkLock, p.checkSharers, p.placeData); err != nil {
 		return err
@@ -114,8 +115,8 @@ func (p Request) forEach(steps ...func(i int) error) error {
 
 func (p Request) checkMatch(i int) error {
 	old := p.earlier(p.Entries[i].Name)
-	if offer := p.offerRestore(old.Name, old.Home, registry.Node{Name: "NODE"}); offer != "" && len(p.NodesOf(i)) == 0 {
-		return fmt.Errorf("would run nowhere, and has its data on %s; %s", old.Home.Node, offer)
+	if offer := p.offerRestore(old.Name, old.DataNode, registry.Node{Name: "NODE"}); offer != "" && len(p.NodesOf(i)) == 0 {
+		return fmt.Errorf("would run nowhere, and has its data on %s; %s", old.DataNode.Node, offer)
 	}
 	if len(p.NodesOf(i)) == 0 {
 		return fmt.Errorf("would run nowhere: no node of the group matches its constraints (%s); 'nodectl nodes' shows the labels", p.Entries[i].Constraints)
@@ -153,15 +154,15 @@ func (p Request) placeData(i int) error {
 	}
 	// Of the nodes that match, a node that has the data wins, so that a new node changes nothing.
 	for _, data := range s.Data {
-		home, known := p.Homes[p.Hash([]byte(data))]
-		at := slices.IndexFunc(nodes, func(n registry.Node) bool { return homeOf(n) == home })
+		dataNode, known := p.DataNodes[p.Hash([]byte(data))]
+		at := slices.IndexFunc(nodes, func(n registry.Node) bool { return asDataNode(n) == dataNode })
 		switch {
 		case !known:
 		case at >= 0:
 			nodes = nodes[at : at+1]
 		case !slices.Contains(p.MayMove, s.Name):
 			return fmt.Errorf("has its data on %s, and would start on %s without it; %s; --empty-volumes %s starts it with the volumes that the other node has, or with empty ones",
-				describeHome(home, nodes), strings.Join(namesOf(nodes), ", "), p.waysToKeep(s.Name, home, nodes[0]), s.Name)
+				describeDataNode(dataNode, nodes), strings.Join(namesOf(nodes), ", "), p.waysToKeep(s.Name, dataNode, nodes[0]), s.Name)
 		}
 	}
 	nodes = p.besideEarlierData(i, nodes)
@@ -169,9 +170,9 @@ func (p Request) placeData(i int) error {
 		return fmt.Errorf("keeps data in %s, and would run on %s; choose one node with --selector or deploy.placement.constraints, mount it read-only (:ro) if it is a directory of files, or add 'x-corebox: {volumes: per-node}' to give each node data of its own",
 			s.Data[0], strings.Join(namesOf(nodes), ", "))
 	}
-	p.Entries[i].Home = homeOf(nodes[0])
+	p.Entries[i].DataNode = asDataNode(nodes[0])
 	for _, data := range s.Data {
-		p.Homes[p.Hash([]byte(data))] = p.Entries[i].Home
+		p.DataNodes[p.Hash([]byte(data))] = p.Entries[i].DataNode
 	}
 	return nil
 }
@@ -180,11 +181,11 @@ func (p Request) placeData(i int) error {
 func (p Request) checkLeftBehind(i int) error {
 	s, nodes := p.Services[i], p.NodesOf(i)
 	for _, old := range p.Before {
-		hadData := len(old.Data) > 0 && old.Home != project.Home{}
+		hadData := len(old.Data) > 0 && old.DataNode != project.DataNode{}
 		if hadData && p.succeeds(s, old) && p.leavesUnnoticed(i, old) && !slices.Contains(p.MayMove, s.Name) {
-			way := cmp.Or(p.offerRestore(old.Name, old.Home, nodes[0]), "keep its node and its mounts, and change its name in a revision of its own")
+			way := cmp.Or(p.offerRestore(old.Name, old.DataNode, nodes[0]), "keep its node and its mounts, and change its name in a revision of its own")
 			return fmt.Errorf("would start on %s without the data that %s has on %s; %s, or give the data up with --empty-volumes %s",
-				strings.Join(namesOf(nodes), ", "), old.Name, describeHome(old.Home, nodes), way, s.Name)
+				strings.Join(namesOf(nodes), ", "), old.Name, describeDataNode(old.DataNode, nodes), way, s.Name)
 		}
 	}
 	return nil
@@ -194,14 +195,14 @@ func (p Request) checkLeftBehind(i int) error {
 // a new name and other mounts, looks like a removal. The node judges the rest, and knows whether anything was written.
 func (p Request) leavesUnnoticed(i int, old Earlier) bool {
 	s := p.Services[i]
-	stays := slices.ContainsFunc(p.NodesOf(i), func(n registry.Node) bool { return homeOf(n) == old.Home })
+	stays := slices.ContainsFunc(p.NodesOf(i), func(n registry.Node) bool { return asDataNode(n) == old.DataNode })
 	switch {
 	case !stays:
 		return true
 	case s.Name != old.Name:
 		places := slices.Clone(old.Data)
 		for at := range places {
-			if slices.Contains(p.Online, old.Home.Node) {
+			if slices.Contains(p.Online, old.DataNode.Node) {
 				places[at] = project.RenameData(places[at], old.Name, s.Name)
 			}
 		}
@@ -227,26 +228,26 @@ func (p Request) succeeds(s project.Service, old Earlier) bool {
 }
 
 // waysToKeep says how a service that is to run on another node keeps its data.
-func (p Request) waysToKeep(service string, home project.Home, to registry.Node) string {
-	if offer := p.offerRestore(service, home, to); offer != "" {
+func (p Request) waysToKeep(service string, dataNode project.DataNode, to registry.Node) string {
+	if offer := p.offerRestore(service, dataNode, to); offer != "" {
 		return offer
 	}
-	if p.isGone(home) {
+	if p.isGone(dataNode) {
 		return "that node is gone, and the service has no backup"
 	}
-	if !slices.Contains(p.Online, home.Node) {
+	if !slices.Contains(p.Online, dataNode.Node) {
 		return "that node is down, and the service has no backup, so only that node can bring the data back"
 	}
-	return fmt.Sprintf("bring the data along first with %s, or let the service match %s again", p.Words.Quote("move", p.Group, service, "--to", to.Name), home.Node)
+	return fmt.Sprintf("bring the data along first with %s, or let the service match %s again", p.Words.Quote("move", p.Group, service, "--to", to.Name), dataNode.Node)
 }
 
-func (p Request) isGone(home project.Home) bool {
-	return !slices.ContainsFunc(p.Nodes, func(n registry.Node) bool { return homeOf(n) == home })
+func (p Request) isGone(dataNode project.DataNode) bool {
+	return !slices.ContainsFunc(p.Nodes, func(n registry.Node) bool { return asDataNode(n) == dataNode })
 }
 
-// offerRestore returns "" unless a service's home is down or gone, and a backup has some of its data.
-func (p Request) offerRestore(service string, home project.Home, to registry.Node) string {
-	if !p.isGone(home) && slices.Contains(p.Online, home.Node) {
+// offerRestore returns "" unless a service's data node is down or gone, and a backup has some of its data.
+func (p Request) offerRestore(service string, dataNode project.DataNode, to registry.Node) string {
+	if !p.isGone(dataNode) && slices.Contains(p.Online, dataNode.Node) {
 		return ""
 	}
 	for _, s := range p.Services {
@@ -257,11 +258,11 @@ func (p Request) offerRestore(service string, home project.Home, to registry.Nod
 	return ""
 }
 
-func describeHome(home project.Home, nodes []registry.Node) string {
-	if slices.ContainsFunc(nodes, func(n registry.Node) bool { return n.Name == home.Node && homeOf(n) != home }) {
-		return "a former node that was also named " + home.Node
+func describeDataNode(dataNode project.DataNode, nodes []registry.Node) string {
+	if slices.ContainsFunc(nodes, func(n registry.Node) bool { return n.Name == dataNode.Node && asDataNode(n) != dataNode }) {
+		return "a former node that was also named " + dataNode.Node
 	}
-	return home.Node
+	return dataNode.Node
 }
 
 // placeOnce chooses the node of a service that runs once for the revision.
@@ -278,12 +279,12 @@ func (p Request) placeOnce(i int) error {
 			points += 2
 		}
 		// The same node again keeps the digest of an unchanged project.
-		if slices.ContainsFunc(p.Before, func(old Earlier) bool { return old.Name == e.Name && old.Home == homeOf(n) }) {
+		if slices.ContainsFunc(p.Before, func(old Earlier) bool { return old.Name == e.Name && old.DataNode == asDataNode(n) }) {
 			points++
 		}
 		return points
 	}
-	e.Home = homeOf(slices.MaxFunc(p.NodesOf(i), func(a, b registry.Node) int { return rank(a) - rank(b) }))
+	e.DataNode = asDataNode(slices.MaxFunc(p.NodesOf(i), func(a, b registry.Node) int { return rank(a) - rank(b) }))
 	return nil
 }
 
@@ -335,7 +336,7 @@ func (p Request) checkClaims(i int) error {
 	return nil
 }
 
-// Earns reports whether a node may have the part of a service that it matches.
+// Earns reports whether a node may have the definition of a service that it matches.
 func Earns(n registry.Node, selector rollout.Selector, e project.Entry) bool {
 	granted := project.Facts(n.Granted, n.Name, n.MachineID, n.Replica)
 	byGrant := selector.Matches(granted) && e.Matches(granted)

@@ -12,7 +12,7 @@ import (
 )
 
 // placeOne places one service that wants the label db on nodes that are given as NAME/MACHINE/LABELS.
-func placeOne(t *testing.T, s project.Service, homes map[string]project.Home, mayMove []string, nodes ...string) (project.Entry, error) {
+func placeOne(t *testing.T, s project.Service, dataNodes map[string]project.DataNode, mayMove []string, nodes ...string) (project.Entry, error) {
 	t.Helper()
 	constraints, err := rollout.ParseSelector("db=yes")
 	if err != nil {
@@ -21,7 +21,7 @@ func placeOne(t *testing.T, s project.Service, homes map[string]project.Home, ma
 	s.Name = "db"
 	entry := project.Entry{Placement: project.Placement{Name: s.Name, Constraints: constraints, Once: s.Once}, Private: len(s.Hidden) > 0}
 	p := Request{
-		Entries: []project.Entry{entry}, Services: []project.Service{s}, Homes: homes, MayMove: mayMove,
+		Entries: []project.Entry{entry}, Services: []project.Service{s}, DataNodes: dataNodes, MayMove: mayMove,
 		Hash: func(name []byte) string { return string(name) }, Online: []string{"n2"},
 	}
 	for _, text := range nodes {
@@ -37,33 +37,33 @@ func placeOne(t *testing.T, s project.Service, homes map[string]project.Home, ma
 }
 
 func TestDataStaysOnItsNode(t *testing.T) {
-	homes, db := map[string]project.Home{}, project.Service{Data: []string{"the volume data"}}
+	dataNodes, db := map[string]project.DataNode{}, project.Service{Data: []string{"the volume data"}}
 	for _, step := range []struct {
-		nodes, mayMove, home, refusal string
+		nodes, mayMove, dataNode, refusal string
 	}{
 		{nodes: "n1/a/db=yes n2/b/db=yes", refusal: "volumes: per-node"},
 		{nodes: "n1/a/ n2/b/", refusal: "would run nowhere"},
-		{nodes: "n1/a/ n2/b/db=yes", home: "n2"},
-		{nodes: "n1/a/db=yes n2/b/db=yes", home: "n2"},
+		{nodes: "n1/a/ n2/b/db=yes", dataNode: "n2"},
+		{nodes: "n1/a/db=yes n2/b/db=yes", dataNode: "n2"},
 		{nodes: "n1/a/db=yes n2/b/", refusal: "has its data on n2, and would start on n1"},
 		{nodes: "n1/a/ n2/reinstalled/db=yes", refusal: "also named n2"},
 		{nodes: "n1/a/db=yes n2/b/", mayMove: "bd", refusal: `no service "bd"`},
-		{nodes: "n1/a/db=yes n2/b/", mayMove: "db", home: "n1"},
+		{nodes: "n1/a/db=yes n2/b/", mayMove: "db", dataNode: "n1"},
 		{nodes: "n1/a/ n2/b/db=yes", refusal: "has its data on n1"},
 	} {
-		e, err := placeOne(t, db, homes, strings.Fields(step.mayMove), strings.Fields(step.nodes)...)
-		if (err == nil) != (step.refusal == "") || err != nil && !strings.Contains(err.Error(), step.refusal) || e.Home.Node != step.home {
-			t.Fatalf("%+v: got the home %q and %v", step, e.Home.Node, err)
+		e, err := placeOne(t, db, dataNodes, strings.Fields(step.mayMove), strings.Fields(step.nodes)...)
+		if (err == nil) != (step.refusal == "") || err != nil && !strings.Contains(err.Error(), step.refusal) || e.DataNode.Node != step.dataNode {
+			t.Fatalf("%+v: got the home %q and %v", step, e.DataNode.Node, err)
 		}
 	}
 	db.PerNode = true
-	if e, err := placeOne(t, db, homes, nil, "n1/a/db=yes", "n2/b/db=yes"); err != nil || e.Home.Node != "" {
+	if e, err := placeOne(t, db, dataNodes, nil, "n1/a/db=yes", "n2/b/db=yes"); err != nil || e.DataNode.Node != "" {
 		t.Errorf("with per-node volumes: %+v, %v", e, err)
 	}
 }
 
 func TestAServiceRunsOnceOnANodeThatIsUp(t *testing.T) {
-	if e, err := placeOne(t, project.Service{Once: true}, nil, nil, "n1/a/db=yes", "n2/b/db=yes", "n3/c/db=yes"); err != nil || e.Home.Node != "n2" {
+	if e, err := placeOne(t, project.Service{Once: true}, nil, nil, "n1/a/db=yes", "n2/b/db=yes", "n3/c/db=yes"); err != nil || e.DataNode.Node != "n2" {
 		t.Errorf("got %+v, %v", e, err)
 	}
 }
@@ -111,12 +111,12 @@ func withFacts(n registry.Node) registry.Node {
 
 func TestStandbysNeedDataOfTheirOwn(t *testing.T) {
 	s := project.Service{Data: []string{"the volume data"}, Lock: &project.Lock{Name: "db"}}
-	_, err := placeOne(t, s, map[string]project.Home{}, nil, "n1/a/db=yes")
+	_, err := placeOne(t, s, map[string]project.DataNode{}, nil, "n1/a/db=yes")
 	require.ErrorContains(t, err, "would have no standbys")
 	s.PerNode = true
-	e, err := placeOne(t, s, map[string]project.Home{}, nil, "n1/a/db=yes", "n2/b/db=yes")
+	e, err := placeOne(t, s, map[string]project.DataNode{}, nil, "n1/a/db=yes", "n2/b/db=yes")
 	require.NoError(t, err)
-	require.Zero(t, e.Home)
+	require.Zero(t, e.DataNode)
 }
 
 func TestALossThatNoNodeWouldNoticeNeedsConsent(t *testing.T) {
@@ -141,8 +141,8 @@ func TestALossThatNoNodeWouldNoticeNeedsConsent(t *testing.T) {
 	} {
 		p := Request{
 			Entries: []project.Entry{{Placement: project.Placement{Name: test.next.Name}}}, Services: []project.Service{test.next},
-			Before: []Earlier{{Service: service("db", "r:5000/pg:1", "data"), Home: project.Home{Node: "n1"}, Unguarded: test.unguarded}}, MayMove: strings.Fields(test.mayMove),
-			Homes: map[string]project.Home{}, Hash: func(name []byte) string { return string(name) }, Nodes: []registry.Node{withFacts(registry.Node{Name: test.node})},
+			Before: []Earlier{{Service: service("db", "r:5000/pg:1", "data"), DataNode: project.DataNode{Node: "n1"}, Unguarded: test.unguarded}}, MayMove: strings.Fields(test.mayMove),
+			DataNodes: map[string]project.DataNode{}, Hash: func(name []byte) string { return string(name) }, Nodes: []registry.Node{withFacts(registry.Node{Name: test.node})},
 		}
 		require.Equal(t, test.refused, p.Place() != nil, test)
 	}

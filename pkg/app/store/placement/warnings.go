@@ -39,13 +39,13 @@ func (p Request) warnOfImage(s project.Service) []string {
 func (p Request) warnOfTie(i int) []string {
 	s, e := p.Services[i], p.Entries[i]
 	matchesMore := slices.ContainsFunc(p.Nodes, func(n registry.Node) bool {
-		return homeOf(n) != e.Home && p.Selector.Matches(n.Labels) && e.Constraints.Matches(n.Labels)
+		return asDataNode(n) != e.DataNode && p.Selector.Matches(n.Labels) && e.Constraints.Matches(n.Labels)
 	})
-	isNewlyTied := e.Home != project.Home{} && e.Home != p.earlier(s.Name).Home
+	isNewlyTied := e.DataNode != project.DataNode{} && e.DataNode != p.earlier(s.Name).DataNode
 	if len(s.Data) > 0 || s.Once || !isNewlyTied || !matchesMore {
 		return nil
 	}
-	return []string{fmt.Sprintf("runs only on %s, because it needs data or a service that only that node has", e.Home.Node)}
+	return []string{fmt.Sprintf("runs only on %s, because it needs data or a service that only that node has", e.DataNode.Node)}
 }
 
 func (p Request) warnOfDetours(s project.Service) (texts []string) {

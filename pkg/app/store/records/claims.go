@@ -30,7 +30,7 @@ func ReadGoal(ctx context.Context, store clientv3.KV, group string) (goal rollou
 // Places reports whether a revision has a service, and ties it to no other node.
 func Places(r rollout.Revision, service, node string) bool {
 	return slices.ContainsFunc(r.Services, func(p project.Placement) bool {
-		isElsewhere := p.Home != project.Home{} && p.Home.Node != node
+		isElsewhere := p.DataNode != project.DataNode{} && p.DataNode.Node != node
 		return p.Name == service && !isElsewhere
 	})
 }
@@ -44,5 +44,5 @@ func Belongs(ctx context.Context, store clientv3.KV, group, service, node string
 // HasData asks a quorum whether a node has the data of a deployed service, even if it does not run that now.
 func HasData(ctx context.Context, store clientv3.KV, group, service, node string) (bool, error) {
 	goal, _, err := ReadGoal(ctx, store, group)
-	return slices.ContainsFunc(goal.Services, func(p project.Placement) bool { return p.Name == service && p.Home.Node == node }), err
+	return slices.ContainsFunc(goal.Services, func(p project.Placement) bool { return p.Name == service && p.DataNode.Node == node }), err
 }

@@ -33,7 +33,7 @@ func (m *Cache) PlacesOf(group string, r rollout.Revision) datarecord.Group {
 		for _, node := range slices.Sorted(maps.Keys(m.Places)) {
 			record, hasRecord := m.Places[node][group][s.Name]
 			_, isMember := m.Nodes[node]
-			if hasRecord && (s.Home.Node == node || s.Home.Node == "" && isMember) {
+			if hasRecord && (s.DataNode.Node == node || s.DataNode.Node == "" && isMember) {
 				found = append(found, record)
 			}
 		}
@@ -45,9 +45,9 @@ func (m *Cache) PlacesOf(group string, r rollout.Revision) datarecord.Group {
 	return all
 }
 
-// IsHome reports whether a rollout has some service's data on a node, which need not be a member.
-func (m *Cache) IsHome(node string) bool {
-	isThere := func(p project.Placement) bool { return p.Home.Node == node }
+// IsDataNode reports whether a rollout has some service's data on a node, which need not be a member.
+func (m *Cache) IsDataNode(node string) bool {
+	isThere := func(p project.Placement) bool { return p.DataNode.Node == node }
 	for _, r := range m.Rollouts {
 		if slices.ContainsFunc(r.Target.Services, isThere) || slices.ContainsFunc(r.Stable.Services, isThere) {
 			return true

@@ -32,15 +32,15 @@ func (m *Cache) NodesFor(selector rollout.Selector, p project.Placement) []strin
 	})
 }
 
-// HomeAt identifies a node as the home of some data.
-func (m *Cache) HomeAt(node string) project.Home {
-	return project.Home{Node: node, Machine: m.Nodes[node].MachineID}
+// DataNodeNamed returns the DataNode that identifies a member of the cluster.
+func (m *Cache) DataNodeNamed(node string) project.DataNode {
+	return project.DataNode{Node: node, Machine: m.Nodes[node].MachineID}
 }
 
 // IsLost reports whether the node that has some data is down, removed, or replaced by another of the same name.
-func (m *Cache) IsLost(home project.Home) bool {
-	_, isUp := m.Live[home.Node]
-	return home != project.Home{} && (!isUp || m.HomeAt(home.Node) != home)
+func (m *Cache) IsLost(dataNode project.DataNode) bool {
+	_, isUp := m.Live[dataNode.Node]
+	return dataNode != project.DataNode{} && (!isUp || m.DataNodeNamed(dataNode.Node) != dataNode)
 }
 
 // NodesOfServices returns where each service of a revision belongs.
@@ -57,12 +57,12 @@ func NodesOfServices(r rollout.Revision, nodes []registry.Entry) map[string][]st
 	return placed
 }
 
-// HomeIn returns the node that has a service's data in a revision, or the zero value.
-func HomeIn(r rollout.Revision, service string) project.Home {
+// DataNodeIn returns the node that has a service's data in a revision, or the zero value.
+func DataNodeIn(r rollout.Revision, service string) project.DataNode {
 	for _, p := range r.Services {
 		if p.Name == service {
-			return p.Home
+			return p.DataNode
 		}
 	}
-	return project.Home{}
+	return project.DataNode{}
 }

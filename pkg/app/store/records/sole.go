@@ -12,8 +12,8 @@ import (
 	"github.com/corebox-os/corebox/pkg/model/project"
 )
 
-// A service that declares no data has no home. If one node runs its whole application, that node stands in for the
-// home in backups and restores. See project.Service.UndeclaredMounts.
+// A service that declares no data has no data node. If one node runs its whole application, that node stands in for the
+// data node in backups and restores. See project.Service.UndeclaredMounts.
 
 // NodesOfAll returns the sorted names of the nodes that run any of some services.
 func (m *Cache) NodesOfAll(selector rollout.Selector, services []project.Placement) (nodes []string) {
@@ -23,21 +23,21 @@ func (m *Cache) NodesOfAll(selector rollout.Selector, services []project.Placeme
 	return slices.Compact(slices.Sorted(slices.Values(nodes)))
 }
 
-// SoleHome returns the node that runs all of some services, or the zero value if another runs any.
-func (m *Cache) SoleHome(selector rollout.Selector, services []project.Placement) project.Home {
+// SoleDataNode returns the node that runs all of some services, or the zero value if another runs any.
+func (m *Cache) SoleDataNode(selector rollout.Selector, services []project.Placement) project.DataNode {
 	if nodes := m.NodesOfAll(selector, services); len(nodes) == 1 {
-		return m.HomeAt(nodes[0])
+		return m.DataNodeNamed(nodes[0])
 	}
-	return project.Home{}
+	return project.DataNode{}
 }
 
-// HomeOrSole is HomeIn with SoleHome for a service that has no home.
-func (m *Cache) HomeOrSole(r rollout.Revision, service string) project.Home {
-	home := HomeIn(r, service)
-	if home == (project.Home{}) && slices.ContainsFunc(r.Services, func(p project.Placement) bool { return p.Name == service }) {
-		return m.SoleHome(r.Selector, r.Services)
+// DataNodeOrSole is DataNodeIn with SoleDataNode for a service that has no data node.
+func (m *Cache) DataNodeOrSole(r rollout.Revision, service string) project.DataNode {
+	dataNode := DataNodeIn(r, service)
+	if dataNode == (project.DataNode{}) && slices.ContainsFunc(r.Services, func(p project.Placement) bool { return p.Name == service }) {
+		return m.SoleDataNode(r.Selector, r.Services)
 	}
-	return home
+	return dataNode
 }
 
 // IsSoleNode asks a quorum whether a node runs services of a revision, and no other node does.
@@ -50,14 +50,14 @@ func IsSoleNode(ctx context.Context, store clientv3.KV, r rollout.Revision, node
 	return slices.Equal(slices.Compact(nodes), []string{node}), nil
 }
 
-// IsHomeOrSole asks a quorum whether HomeOrSole of a deployed service is a node.
-func IsHomeOrSole(ctx context.Context, store clientv3.KV, group, service, node string) (bool, error) {
+// IsDataNodeOrSole asks a quorum whether DataNodeOrSole of a deployed service is a node.
+func IsDataNodeOrSole(ctx context.Context, store clientv3.KV, group, service, node string) (bool, error) {
 	goal, _, err := ReadGoal(ctx, store, group)
 	if err != nil {
 		return false, err
 	}
-	if home := HomeIn(goal, service); home != (project.Home{}) {
-		return home.Node == node, nil
+	if dataNode := DataNodeIn(goal, service); dataNode != (project.DataNode{}) {
+		return dataNode.Node == node, nil
 	}
 	return IsSoleNode(ctx, store, goal, node)
 }

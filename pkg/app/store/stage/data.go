@@ -37,7 +37,7 @@ func (r Revision) heirs(from Revision, old Service) project.Set {
 
 // movedFrom reports whether an earlier version of the service may run on another node than the node with its data.
 // A version that had no data may run on any node.
-func (s Service) movedFrom(old Service) bool { return s.pinned() && s.Home != old.Home }
+func (s Service) movedFrom(old Service) bool { return s.pinned() && s.DataNode != old.DataNode }
 
 // outgrowing returns the heirs of a service that write to a place which it does not see.
 func (r Revision) outgrowing(from Revision, old Service) project.Set {
@@ -97,7 +97,7 @@ func (p Plan) HasGoneBack(between ...Revision) bool {
 		isElsewhere := heirs != 0 && !p.Goal.has(old.Name) || heirs&p.moved != 0 // under another name, or on another node
 		losesItsLock := heirs != 0 && old.Lock != ""                             // what the node keeps would run beside a standby
 		wasAbsent := slices.ContainsFunc(p.Nodes, func(n Node) bool {            // so the node had nothing to go back to
-			return p.Goal.in(n.Failed)&heirs != 0 && !p.Stable.in(n.Held).Has(i) && !n.Held.Keeps(old.Part)
+			return p.Goal.in(n.Failed)&heirs != 0 && !p.Stable.in(n.Held).Has(i) && !n.Held.Keeps(old.DefinitionID)
 		})
 		if isElsewhere || losesItsLock || wasAbsent || p.outgrownBetween(old, between) {
 			return false

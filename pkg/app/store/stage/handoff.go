@@ -19,7 +19,7 @@ func (c Change) arriving(n Node) project.Set {
 		return 0
 	}
 	handed := c.Goal.where(func(s Service) bool { return slices.Contains(c.Handoff.Services, s.Name) })
-	return handed & c.Goal.share(n) &^ c.Goal.in(n.Held)
+	return handed & c.Goal.assignedTo(n) &^ c.Goal.in(n.Held)
 }
 
 // hasLeft reports whether a service is stopped, and its node is in the turn that takes it away for good.

@@ -46,7 +46,7 @@ func (r Revision) names(set project.Set) (names []string) {
 func (p Plan) lacksElsewhere(n Node, services project.Set) bool {
 	return services&p.lagging != 0 && slices.ContainsFunc(p.Nodes, func(other Node) bool {
 		isOther := other.Facts[project.NameLabel] != n.Facts[project.NameLabel]
-		return isOther && other.Online && services&p.Goal.share(other)&^p.Goal.in(other.Held) != 0
+		return isOther && other.Online && services&p.Goal.assignedTo(other)&^p.Goal.in(other.Held) != 0
 	})
 }
 
@@ -63,7 +63,7 @@ func (p Plan) neededEarly(n Node) project.Set {
 // deferred returns the irreversible steps, while other nodes have something left to do that can fail harmlessly.
 // A node puts its own steps in that order itself.
 func (p Plan) deferred(n Node) project.Set {
-	if p.irreversible&p.Goal.share(n) == 0 || len(p.Stable.Services) == 0 {
+	if p.irreversible&p.Goal.assignedTo(n) == 0 || len(p.Stable.Services) == 0 {
 		return 0
 	}
 	harmless := p.changed() &^ p.Goal.withDependents(p.irreversible|p.moved)
@@ -88,7 +88,7 @@ func (c Change) Upgraded(n Node, between ...Revision) (names []string) {
 	for _, r := range append(slices.Clip(between), c.Goal) {
 		has := r.in(n.Held) | r.in(n.Trying)
 		if n.Held.Partial && r.Document != n.Held.Document && r.Document != c.Goal.Document {
-			has = r.share(n) // a partial turn has left them as they were
+			has = r.assignedTo(n) // a partial turn has left them as they were
 		}
 		names = append(names, r.names(has&r.upgrading(c.Stable))...)
 	}

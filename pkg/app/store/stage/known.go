@@ -26,21 +26,21 @@ func (p Plan) Bar(n Node) project.Bar {
 	if !n.Bar.IsAbout(n.Held.Document) {
 		n.Bar = project.Bar{} // a turn has ended it
 	}
-	share, needed := p.Stop(n)
+	ref, needed := p.Stop(n)
 	leaves := len(p.Goal.Services) == 0 && n.Held.Document != ""
 	// The goal may have returned to this node, while the successor that it was barred for still runs.
 	if !needed && !leaves && !p.displacesElsewhere(n) {
 		return project.Bar{}
 	}
 	stops := strings.Fields(n.Bar.Stop)
-	if needed && !slices.Contains(stops, share.String()) {
-		stops = append(stops, share.String())
+	if needed && !slices.Contains(stops, ref.String()) {
+		stops = append(stops, ref.String())
 	}
 	if len(stops) == 0 {
 		return project.Bar{}
 	}
 	documents := append(strings.Fields(n.Bar.Held), n.Held.Document)
-	for _, tried := range []project.Share{n.Trying, n.Failed} { // the node may have confirmed it, and not said so
+	for _, tried := range []project.AssignmentRef{n.Trying, n.Failed} { // the node may have confirmed it, and not said so
 		if tried.Document != "" && tried.Document != p.Goal.Document {
 			documents = append(documents, tried.Document)
 		}

@@ -21,19 +21,19 @@ func (c Change) instances(n Node) []instance {
 	return slices.Concat(c.instancesOf(n, n.Held), c.instancesOf(n, n.Trying))
 }
 
-func (c Change) instancesOf(n Node, share project.Share) (all []instance) {
-	isProject := share.Services != 0 || share.Partial
-	if !isProject || share.Document == c.Goal.Document { // the first turn for a document stops what it displaces
+func (c Change) instancesOf(n Node, ref project.AssignmentRef) (all []instance) {
+	isProject := ref.Services != 0 || ref.Partial
+	if !isProject || ref.Document == c.Goal.Document { // the first turn for a document stops what it displaces
 		return nil
 	}
-	if !slices.ContainsFunc(c.History, func(r Revision) bool { return r.Document == share.Document }) {
+	if !slices.ContainsFunc(c.History, func(r Revision) bool { return r.Document == ref.Document }) {
 		return c.forgottenInstances(n)
 	}
 	for _, r := range c.History {
 		for i, s := range r.Services {
-			fits := s.Home == project.Home{} || n.is(s.Home)
-			leftOver := share.Keeps(s.Part) && fits // from before a turn that did not change everything
-			if r.in(share).Has(i) || leftOver {
+			fits := s.DataNode == project.DataNode{} || n.is(s.DataNode)
+			leftOver := ref.Keeps(s.DefinitionID) && fits // from before a turn that did not change everything
+			if r.in(ref).Has(i) || leftOver {
 				all = append(all, instance{s, c.rivalsOf(n, r, s)})
 			}
 		}
@@ -45,7 +45,7 @@ func (c Change) instancesOf(n Node, share project.Share) (all []instance) {
 // on the node unchanged is known to be harmless.
 func (c Change) forgottenInstances(n Node) (all []instance) {
 	var unknown instance
-	own := c.Goal.share(n)
+	own := c.Goal.assignedTo(n)
 	for i, s := range c.Goal.Services {
 		if own.Has(i) {
 			all = append(all, instance{Service: s})
@@ -63,7 +63,7 @@ func (c Change) rivalsOf(n Node, from Revision, old Service) (rivals project.Set
 		var isRival bool
 		if next.Name == old.Name {
 			shareLock := old.Lock != "" && old.Lock == next.Lock
-			replacedInPlace := next.pinned() && n.is(next.Home)
+			replacedInPlace := next.pinned() && n.is(next.DataNode)
 			single := old.single() || next.single()
 			isRival = single && !shareLock && !replacedInPlace
 		} else {
@@ -84,7 +84,7 @@ func (c Change) rivalsOf(n Node, from Revision, old Service) (rivals project.Set
 // port had elsewhere. On this node, that number is another group's.
 func (s Service) misleads(client Service, of Revision) bool {
 	at := of.index(s.Name)
-	if at < 0 || s.pinned() && s.Home == of.Services[at].Home {
+	if at < 0 || s.pinned() && s.DataNode == of.Services[at].DataNode {
 		return false
 	}
 	return slices.ContainsFunc(s.OwnDetours, func(detour string) bool { return !slices.Contains(client.Detours, detour) })
@@ -106,12 +106,12 @@ func (c Change) contested(n Node) (rivals project.Set) {
 // Prepare returns the turn that comes before all others of a node, if it needs one. That stops its
 // displaced instances. In a rollout it first gets the images of their successors, and the nodes that
 // have only images to get go first: a pull takes time, and may fail.
-func (p Plan) Prepare(n Node) (share project.Share, needed, due bool) {
-	share, needed = p.Stop(n)
+func (p Plan) Prepare(n Node) (ref project.AssignmentRef, needed, due bool) {
+	ref, needed = p.Stop(n)
 	if !p.Rolling || n.Bar != (project.Bar{}) {
-		return share, needed, true
+		return ref, needed, true
 	}
-	share.Fetches = p.toFetch(n)
+	ref.Fetches = p.toFetch(n)
 	onlyFetches := func(other Node) bool {
 		if p.toFetch(other) == 0 {
 			return false
@@ -120,28 +120,28 @@ func (p Plan) Prepare(n Node) (share project.Share, needed, due bool) {
 		return !stops
 	}
 	if needed {
-		return share, true, !slices.ContainsFunc(p.Nodes, onlyFetches)
+		return ref, true, !slices.ContainsFunc(p.Nodes, onlyFetches)
 	}
-	return share, share.Fetches != 0, true
+	return ref, ref.Fetches != 0, true
 }
 
 func (p Plan) toFetch(n Node) project.Set {
 	if !n.Online || n.Bar != (project.Bar{}) || n.Held.Document == p.Goal.Document {
 		return 0
 	}
-	return p.Goal.share(n) & (p.waiting | p.neededEarly(n)) &^ p.arriving(n)
+	return p.Goal.assignedTo(n) & (p.waiting | p.neededEarly(n)) &^ p.arriving(n)
 }
 
-// Stop returns the share that stops the displaced instances of a node, if it may have any.
-func (c Change) Stop(n Node) (share project.Share, needed bool) {
+// Stop returns the assignment that stops the displaced instances of a node, if it may have any.
+func (c Change) Stop(n Node) (ref project.AssignmentRef, needed bool) {
 	var kept, displaced []string
 	for _, old := range c.instances(n) {
-		if old.rivals == 0 && !n.Bar.Stops(old.Part) { // its successor may be on another node that is down
-			kept = append(kept, old.Part)
+		if old.rivals == 0 && !n.Bar.Stops(old.DefinitionID) { // its successor may be on another node that is down
+			kept = append(kept, old.DefinitionID)
 		} else {
-			displaced = append(displaced, old.Part)
+			displaced = append(displaced, old.DefinitionID)
 		}
 	}
-	kept = slices.DeleteFunc(kept, func(part string) bool { return slices.Contains(displaced, part) })
+	kept = slices.DeleteFunc(kept, func(definitionID string) bool { return slices.Contains(displaced, definitionID) })
 	return project.StopAllBut(c.Goal.Document, kept), len(displaced) > 0
 }

@@ -1,6 +1,6 @@
 // Package stage orders a change of a Compose project across nodes, and its revert. It says what a
 // node's next turn brings it to, and whether a revert would abandon data. It has no I/O and no clock.
-// Package rollout hands out the turns. Package project defines the terms part, share and home.
+// Package rollout hands out the turns.
 // It runs mainly on the replica that coordinates, for the packages rollout and coordinator. The workstation's catalog
 // and each node's discovery call it too.
 //
@@ -17,15 +17,15 @@ import (
 	"github.com/corebox-os/corebox/pkg/model/project"
 )
 
-// Details are what a plan needs from the parts of a service, which only operators can read.
+// Details are what a plan needs from the definitions of a service, which only operators can read.
 type Details struct {
-	Part  string
-	Data  []string // where it keeps data
-	Lock  string   // the name, if it has standbys
-	Image string   // its repository
+	DefinitionID string
+	Data         []string // where it keeps data
+	Lock         string   // the name, if it has standbys
+	Image        string   // its repository
 	// Content is the digest of its image, and Container its container_name.
 	Content, Container string
-	// Mode has what else makes a node start the same part anew: its consents, and how its name resolves.
+	// Mode has what else makes a node start the same definition anew: its consents, and how its name resolves.
 	Mode string
 	// IsSkipped says that it is a migration which does not run for this revision.
 	IsSkipped bool
@@ -41,7 +41,7 @@ type Service struct {
 }
 
 // pinned reports whether the service's data is on one node.
-func (s Service) pinned() bool { return len(s.Data) > 0 && s.Home != project.Home{} }
+func (s Service) pinned() bool { return len(s.Data) > 0 && s.DataNode != project.DataNode{} }
 
 // single reports whether at most one instance of the service may run.
 func (s Service) single() bool { return s.pinned() || s.Lock != "" }
@@ -53,8 +53,8 @@ type Revision struct {
 	Services []Service // in the order of their dependencies
 }
 
-// share returns the services that a node runs.
-func (r Revision) share(n Node) (set project.Set) {
+// assignedTo returns the services that a node runs.
+func (r Revision) assignedTo(n Node) (set project.Set) {
 	if !r.Selector.Matches(n.Facts) {
 		return 0
 	}
@@ -73,31 +73,31 @@ func (r Revision) index(name string) int {
 
 func (r Revision) has(name string) bool { return r.index(name) >= 0 }
 
-// in returns the services of the revision that a share has.
-func (r Revision) in(share project.Share) project.Set {
-	if share.Document != r.Document {
+// in returns the services of the revision that an assignment has.
+func (r Revision) in(ref project.AssignmentRef) project.Set {
+	if ref.Document != r.Document {
 		return 0
 	}
-	return share.Services
+	return ref.Services
 }
 
-// A Node is a member of the cluster. Its shares are for one group, and zero for none.
+// A Node is a member of the cluster. Its assignments are for one group, and zero for none.
 type Node struct {
 	Facts  labels.Labels
 	Online bool
-	Held   project.Share
-	Trying project.Share // in its turn, also if that was cancelled
-	Failed project.Share // in its last turn
-	Queues []string      // the locks that it holds or waits for
-	Bar    project.Bar   // as it is stored
+	Held   project.AssignmentRef
+	Trying project.AssignmentRef // in its turn, also if that was cancelled
+	Failed project.AssignmentRef // in its last turn
+	Queues []string              // the locks that it holds or waits for
+	Bar    project.Bar           // as it is stored
 	// Leaving says that its turn takes the whole group off it.
 	Leaving bool
 	// IsSkipped says that the rollout goes on without it, although its services may run.
 	IsSkipped bool
 }
 
-func (n Node) is(home project.Home) bool {
-	return home == project.Home{Node: n.Facts[project.NameLabel], Machine: n.Facts[project.MachineLabel]}
+func (n Node) is(dataNode project.DataNode) bool {
+	return dataNode == project.DataNode{Node: n.Facts[project.NameLabel], Machine: n.Facts[project.MachineLabel]}
 }
 
 // A Change is all that the order depends on.
@@ -128,7 +128,7 @@ func New(c Change) Plan {
 	p.irreversible = c.Goal.irreversible(c.Stable)
 	for _, n := range c.Nodes {
 		if n.Online && !n.IsSkipped {
-			p.lagging |= c.Goal.share(n) &^ c.Goal.in(n.Held)
+			p.lagging |= c.Goal.assignedTo(n) &^ c.Goal.in(n.Held)
 		}
 		p.waiting |= c.contested(n)
 	}
@@ -139,12 +139,12 @@ func New(c Change) Plan {
 }
 
 // Next returns what a node's next turn brings it to, or false if it has to wait for others. A node
-// that Prepare has a share for takes that first.
-func (p Plan) Next(n Node) (next project.Share, due bool) {
+// that Prepare has an assignment for takes that first.
+func (p Plan) Next(n Node) (next project.AssignmentRef, due bool) {
 	if n.Bar != (project.Bar{}) { // any turn would end the bar, and might leave what it is for
 		return n.Held, false
 	}
-	own := p.Goal.share(n)
+	own := p.Goal.assignedTo(n)
 	had := p.Goal.in(n.Held) & own
 	whole := p.whole(n)
 	if !p.Rolling {
@@ -155,10 +155,10 @@ func (p Plan) Next(n Node) (next project.Share, due bool) {
 	if arriving := p.arriving(n); arriving != 0 {
 		p.lagging = 0 // a move changes none of the services that it depends on
 		ready := p.ready(own, had, p.waiting|own&^p.Goal.withDependencies(arriving))
-		return project.Share{Document: p.Goal.Document, Services: ready, Partial: true}, ready&arriving != 0
+		return project.AssignmentRef{Document: p.Goal.Document, Services: ready, Partial: true}, ready&arriving != 0
 	}
 	if p.isWitness(n) && p.lagging&p.changed() != 0 {
-		return project.Share{Document: p.Goal.Document, Services: own, Partial: true}, had != own
+		return project.AssignmentRef{Document: p.Goal.Document, Services: own, Partial: true}, had != own
 	}
 	// A service with new data gets a turn of its own. The failure of another would take it off the node again.
 	alone := p.moved
@@ -174,17 +174,17 @@ func (p Plan) Next(n Node) (next project.Share, due bool) {
 	if ready == own && !p.handsOver(n) {
 		return whole, true
 	}
-	return project.Share{Document: p.Goal.Document, Services: ready, Partial: true}, ready != had
+	return project.AssignmentRef{Document: p.Goal.Document, Services: ready, Partial: true}, ready != had
 }
 
-// whole returns the share that a node has at the end.
-func (c Change) whole(n Node) project.Share {
-	own := c.Goal.share(n)
+// whole returns the assignment that a node has at the end.
+func (c Change) whole(n Node) project.AssignmentRef {
+	own := c.Goal.assignedTo(n)
 	runsNothing := len(c.Goal.Services) > 0 && own == 0
 	if runsNothing || !c.Goal.Selector.Matches(n.Facts) {
-		return project.Share{}
+		return project.AssignmentRef{}
 	}
-	return project.Share{Document: c.Goal.Document, Services: own}
+	return project.AssignmentRef{Document: c.Goal.Document, Services: own}
 }
 
 // ready adds to what a node has each of its own services whose dependencies run, except some.
@@ -210,13 +210,13 @@ func (p Plan) ready(own, had, except project.Set) project.Set {
 
 // handsOver reports whether a node has a service that may run twice, and that does not run on its new nodes yet.
 func (p Plan) handsOver(n Node) bool {
-	own, before := p.Goal.share(n), p.Stable.in(n.Held)
+	own, before := p.Goal.assignedTo(n), p.Stable.in(n.Held)
 	if n.Held.Document == p.Goal.Document { // an earlier turn has left its other services as they were
-		before |= p.Stable.share(n)
+		before |= p.Stable.assignedTo(n)
 	}
 	for i, old := range p.Stable.Services {
 		now := p.Goal.index(old.Name)
-		moves := before.Has(i) && now >= 0 && !own.Has(now) && old.Home == project.Home{}
+		moves := before.Has(i) && now >= 0 && !own.Has(now) && old.DataNode == project.DataNode{}
 		if moves && p.lagging.Has(now) {
 			return true
 		}

@@ -16,7 +16,7 @@ func (r Revision) differing(from Revision, had project.Set) project.Set {
 		if at < 0 || !had.Has(at) || s.Once {
 			return true
 		}
-		return s.Part != from.Services[at].Part || s.Mode != from.Services[at].Mode
+		return s.DefinitionID != from.Services[at].DefinitionID || s.Mode != from.Services[at].Mode
 	})
 }
 
@@ -25,26 +25,26 @@ func (c Change) changed() project.Set { return c.Goal.differing(c.Stable, ^proje
 // isWitness reports whether nothing changes on a node that has health checks. It notes what works in a turn BEFORE the
 // changes, and runs the checks in one AFTER them: by their own intervals, they could fail only when the rollout is done.
 func (c Change) isWitness(n Node) bool {
-	own, before := c.Goal.share(n), c.Stable.share(n)
+	own, before := c.Goal.assignedTo(n), c.Stable.assignedTo(n)
 	hasChecks := own&c.Goal.where(func(s Service) bool { return s.HasCheck }) != 0
 	if !n.Online || n.IsSkipped || !hasChecks || own&c.changed() != 0 || !slices.Equal(c.Goal.names(own), c.Stable.names(before)) {
 		return false
 	}
-	return c.Goal.in(n.Held) == own || n.Held == project.Share{Document: c.Stable.Document, Services: before}
+	return c.Goal.in(n.Held) == own || n.Held == project.AssignmentRef{Document: c.Stable.Document, Services: before}
 }
 
 // witnessed returns the services of all witnesses.
 func (c Change) witnessed() (set project.Set) {
 	for _, n := range c.Nodes {
 		if c.isWitness(n) {
-			set |= c.Goal.share(n)
+			set |= c.Goal.assignedTo(n)
 		}
 	}
 	return set
 }
 
 // ChangesNothing reports whether a turn would only give a node's services the goal's document.
-func (c Change) ChangesNothing(n Node, next project.Share) bool {
+func (c Change) ChangesNothing(n Node, next project.AssignmentRef) bool {
 	if c.Rolling && c.isWitness(n) && c.Goal.in(next) != 0 {
 		return true
 	}
@@ -74,13 +74,13 @@ type Ailment struct {
 // Suffers reports whether a problem of a node's service counts against the goal. A problem of an old version may pass with its turn.
 func (c Change) Suffers(n Node, service string) bool {
 	at := c.Goal.index(service)
-	isFinal := c.Goal.in(n.Held) | c.Goal.share(n)&^c.changed()
+	isFinal := c.Goal.in(n.Held) | c.Goal.assignedTo(n)&^c.changed()
 	return at >= 0 && isFinal.Has(at)
 }
 
 // OnlySpreads reports whether a turn changes services, and every change of the goal already runs on some node. Until then,
 // a service that suffers may be waiting for the rest.
-func (c Change) OnlySpreads(n Node, next project.Share) bool {
+func (c Change) OnlySpreads(n Node, next project.AssignmentRef) bool {
 	var running project.Set
 	for _, other := range c.Nodes {
 		running |= c.Goal.in(other.Held)

@@ -28,7 +28,7 @@ func servicesOf(l projectdir.Local, a project.Assignment) map[string]string {
 		}
 	}
 	for _, s := range a.Services {
-		parts[s.Name] = s.Part
+		parts[s.Name] = s.DefinitionID
 	}
 	return parts
 }

@@ -15,10 +15,10 @@ type Version struct{ Minor, Patch int }
 
 // ParseVersion reads 1.MINOR.PATCH, with or without a leading v.
 func ParseVersion(text string) (Version, error) {
-	parts := strings.Split(strings.TrimPrefix(text, "v"), ".")
-	if len(parts) == 3 && parts[0] == "1" {
-		minor, minorErr := strconv.ParseUint(parts[1], 10, 16)
-		patch, patchErr := strconv.ParseUint(parts[2], 10, 16)
+	phrases := strings.Split(strings.TrimPrefix(text, "v"), ".")
+	if len(phrases) == 3 && phrases[0] == "1" {
+		minor, minorErr := strconv.ParseUint(phrases[1], 10, 16)
+		patch, patchErr := strconv.ParseUint(phrases[2], 10, 16)
 		if minorErr == nil && patchErr == nil && minor > 0 {
 			return Version{int(minor), int(patch)}, nil
 		}

@@ -17,7 +17,7 @@ import (
 
 const magic = "SSHKRL\n\x00"
 
-// The types of a list's sections, and of the parts of a section about certificates.
+// The types of a list's sections, and of the subsections of a section about certificates.
 const (
 	sectionCertificates = 1
 	sectionKeys         = 2

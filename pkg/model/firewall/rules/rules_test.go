@@ -113,9 +113,9 @@ func TestMutatedLines(t *testing.T) {
 		line := lines[random.IntN(len(lines))][0]
 		for range 1 + random.IntN(3) {
 			donor := donors[random.IntN(len(donors))][0]
-			part := donor[random.IntN(len(donor)):]
+			fragment := donor[random.IntN(len(donor)):]
 			at := random.IntN(len(line) + 1)
-			line = line[:at] + part[:random.IntN(len(part)+1)] + line[min(at+random.IntN(4), len(line)):]
+			line = line[:at] + fragment[:random.IntN(len(fragment)+1)] + line[min(at+random.IntN(4), len(line)):]
 		}
 		checkRoundTrip(t, line)
 	}

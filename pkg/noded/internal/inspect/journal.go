@@ -26,15 +26,15 @@ func journalArguments(q query) []string {
 	return args
 }
 
-// A journal is the output of a running journalctl.
-type journal struct {
+// A journalctlOutput is the output of a running journalctl.
+type journalctlOutput struct {
 	io.ReadCloser
 	cmd    *exec.Cmd
 	stderr bytes.Buffer
 }
 
 func openJournal(ctx context.Context, q query) (logSource, error) {
-	j := &journal{cmd: exec.CommandContext(ctx, "journalctl", journalArguments(q)...)}
+	j := &journalctlOutput{cmd: exec.CommandContext(ctx, "journalctl", journalArguments(q)...)}
 	j.cmd.Stderr, j.cmd.WaitDelay = &j.stderr, time.Second
 	var err error
 	j.ReadCloser, err = j.cmd.StdoutPipe()
@@ -47,7 +47,7 @@ func openJournal(ctx context.Context, q query) (logSource, error) {
 	return logSource{j, parseJournal}, nil
 }
 
-func (j *journal) Close() error {
+func (j *journalctlOutput) Close() error {
 	_ = j.ReadCloser.Close() // which ends a journalctl that follows
 	if err := j.cmd.Wait(); err != nil {
 		return fmt.Errorf("cannot read the journal: %w: %.200s", err, strings.TrimSpace(j.stderr.String()))

@@ -16,9 +16,9 @@ func noon() time.Time { return time.Date(2026, 1, 1, 12, 0, 0, 0, time.UTC) }
 // releases reads words such as "2,required,paused"; a release is on stable unless it says beta.
 func releases(text string) (m manifest.Manifest) {
 	for word := range strings.FieldsSeq(text) {
-		parts := strings.Split(word, ",")
-		has := func(s string) bool { return slices.Contains(parts, s) }
-		r := manifest.Release{Image: payload.Image{Version: parts[0]}, Required: has("required")}
+		phrases := strings.Split(word, ",")
+		has := func(s string) bool { return slices.Contains(phrases, s) }
+		r := manifest.Release{Image: payload.Image{Version: phrases[0]}, Required: has("required")}
 		channel, rollout := "stable", manifest.Rollout{Start: noon(), Paused: has("paused")}
 		switch {
 		case has("beta"):

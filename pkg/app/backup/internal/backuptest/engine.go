@@ -126,7 +126,7 @@ func (r *Recorder) ImageInspect(context.Context, string, ...client.ImageInspectO
 	return client.ImageInspectResult{}, errdefs.ErrNotFound
 }
 
-func (r *Recorder) Operation(j state.Journal) *operation.Operation {
+func (r *Recorder) Operation(j state.OperationJournal) *operation.Operation {
 	o := &operation.Operation{Node: operation.Node{Root: r.Local.Root, Docker: SilentCli{Boxd: r}}, Local: r.Local, Notef: func(format string, _ ...any) { r.Calls = append(r.Calls, format) }}
 	require.NoError(r.t, o.Node.Host(r.Local).SetJournal(j))
 	return o
@@ -134,7 +134,7 @@ func (r *Recorder) Operation(j state.Journal) *operation.Operation {
 
 func (r *Recorder) Arrivals() []staging.Arrival {
 	dir := observe.RealPath(r.Swap().Path)
-	l := locate.Location{Mount: transfer.Mount{Service: "db", Target: "/data"}, Place: spec.Place{Target: "/data", Source: dir, Location: dir, Path: dir}}
+	l := locate.Location{Mount: transfer.Mount{Service: "db", Target: "/data"}, Place: spec.MountedPlace{Target: "/data", Source: dir, Location: dir, Path: dir}}
 	return []staging.Arrival{{Location: l, Staged: r.Swap().Staged}}
 }
 

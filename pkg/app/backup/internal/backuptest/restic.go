@@ -92,7 +92,7 @@ func NewRepository(t *testing.T) (r *repository.Repository, e *resticEngine, dir
 	write(t, e.Local.Path(), "disk/data/rows=live")
 	e.Runs("db-1", "db", dir)
 	e.Containers[0].Mounts[0].Destination = "/data"
-	o := e.Operation(state.Journal{})
+	o := e.Operation(state.OperationJournal{})
 	o.Node.Docker = SilentCli{Boxd: e}
 	s := project.Service{Name: "db", Images: []project.Image{{}}, Data: []string{dir}}
 	s.Definition = project.NewDefinition(map[string]json.RawMessage{"volumes": spec.Encode([]spec.VolumeEntry{{Type: "bind", Source: dir, Target: "/data"}})})

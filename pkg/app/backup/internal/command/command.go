@@ -1,4 +1,4 @@
-// Package command runs a program in a running container, for the packages data and database. It runs on a
+// Package command runs a program in a running container, for the packages operation and database. It runs on a
 // node, in the helper process.
 package command
 

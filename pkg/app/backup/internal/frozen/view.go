@@ -1,4 +1,4 @@
-// Package frozen shows a directory as it was at one instant, without a copy of most of its files. Package data gives
+// Package frozen shows a directory as it was at one instant, without a copy of most of its files. Package save gives
 // that view to restic. It runs on a node, in the helper process. See docs/adr/0179-frozen-views.md.
 //
 // A view has a manifest of all entries, and copies of the files that are likely to change. The caller alternates Scan and

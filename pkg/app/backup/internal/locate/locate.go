@@ -24,13 +24,13 @@ import (
 // A Location is a mount with data, and where this node has it.
 type Location struct {
 	transfer.Mount
-	Place spec.Place
+	Place spec.MountedPlace
 	// IsExposed says that a container can write to a directory above it, and so replace it, or what is beside it, by a link.
 	IsExposed bool
 }
 
 // LocalPlaces leaves out the places that are not copied.
-func LocalPlaces(all []Location) (places []spec.Place) {
+func LocalPlaces(all []Location) (places []spec.MountedPlace) {
 	for _, l := range all {
 		if !l.IsRemote {
 			places = append(places, l.Place)
@@ -40,11 +40,11 @@ func LocalPlaces(all []Location) (places []spec.Place) {
 }
 
 // PlacesOf returns the places of a service by target. What its containers had wins over its definition.
-func PlacesOf(f *state.Facts, s spec.Service, counts func(spec.Service, spec.Place) bool) (map[string]spec.Place, error) {
-	places, hadContainer := map[string]spec.Place{}, map[string]bool{}
+func PlacesOf(f *state.Facts, s spec.Service, counts func(spec.Service, spec.MountedPlace) bool) (map[string]spec.MountedPlace, error) {
+	places, hadContainer := map[string]spec.MountedPlace{}, map[string]bool{}
 	for _, m := range s.Mounts {
 		if isConfig := m.ReadOnly && m.Volume == ""; m.Kind == spec.Named && s.KeepsDataIn(m) && !isConfig {
-			places[m.Target] = m.Place
+			places[m.Target] = m.MountedPlace
 		}
 	}
 	for _, p := range f.Record.Data[s.Name].Places {
@@ -61,11 +61,11 @@ func PlacesOf(f *state.Facts, s spec.Service, counts func(spec.Service, spec.Pla
 
 // DataOf returns the locations of the services of some facts. No location is inside another location.
 func DataOf(f *state.Facts) ([]Location, error) {
-	return dataWhere(f, func(spec.Service, spec.Place) bool { return true })
+	return dataWhere(f, func(spec.Service, spec.MountedPlace) bool { return true })
 }
 
 // IsSaved leaves out of a backup the data that belongs to another service. See project.Service.SavedData.
-func IsSaved(f *state.Facts, s spec.Service, b project.Backup, p spec.Place) bool {
+func IsSaved(f *state.Facts, s spec.Service, b project.Backup, p spec.MountedPlace) bool {
 	if !p.ReadOnly {
 		return true
 	}
@@ -76,24 +76,24 @@ func IsSaved(f *state.Facts, s spec.Service, b project.Backup, p spec.Place) boo
 }
 
 // isWrittenByOthers is for a volume that two projects know by one name. A restore of its reader must not take its writer back.
-func isWrittenByOthers(f *state.Facts, p spec.Place) bool {
+func isWrittenByOthers(f *state.Facts, p spec.MountedPlace) bool {
 	return slices.ContainsFunc(f.Others, func(c *state.Container) bool {
-		writes := slices.ContainsFunc(c.Mounts, func(m spec.Place) bool { return m.Volume == p.Volume && !m.ReadOnly })
+		writes := slices.ContainsFunc(c.Mounts, func(m spec.MountedPlace) bool { return m.Volume == p.Volume && !m.ReadOnly })
 		return writes && !c.IsByHand()
 	})
 }
 
 // isBesideDump reports whether a place is a directory such as /etc/mysql. A dump does not stand for that, and is loaded with it as it is.
-func isBesideDump(s spec.Service, p spec.Place) bool {
+func isBesideDump(s spec.Service, p spec.MountedPlace) bool {
 	isOfProject := p.Volume != "" || p.Shipped != "" || slices.Contains(s.Redirected, p)
 	return !isOfProject && project.IsSystemPath(p.Source) && !strings.Contains(p.Source, project.DataDir+"/")
 }
 
 // SavedData is DataOf for what the service's backup has.
 func SavedData(f *state.Facts, b project.Backup) ([]Location, error) {
-	return dataWhere(f, func(s spec.Service, p spec.Place) bool {
+	return dataWhere(f, func(s spec.Service, p spec.MountedPlace) bool {
 		isExcluded := slices.Contains(b.Leaves, s.DataAt(p.Target)) || slices.Contains(b.Leaves, s.PlaceAt(p.Target))
-		wasMounted := slices.ContainsFunc(f.Record.Data[s.Name].Places, func(had spec.Place) bool { return had.Location == p.Location })
+		wasMounted := slices.ContainsFunc(f.Record.Data[s.Name].Places, func(had spec.MountedPlace) bool { return had.Location == p.Location })
 		isToCome := !wasMounted && !observe.Exists(p.Path)                               // with the service's next container
 		isBorrowed := s.BorrowsVolumes() && !slices.Contains(s.Data, s.DataAt(p.Target)) // its lender saves it
 		isLeft := b.IsInherited && (isExcluded || isToCome || isBorrowed)
@@ -112,7 +112,7 @@ func SavedNames(f *state.Facts, saved []Location) (names []string) {
 	return names
 }
 
-func dataWhere(f *state.Facts, counts func(spec.Service, spec.Place) bool) ([]Location, error) {
+func dataWhere(f *state.Facts, counts func(spec.Service, spec.MountedPlace) bool) ([]Location, error) {
 	var all []Location
 	for _, s := range f.Services {
 		if err := decide.CheckData(f, s); err != nil {
@@ -165,7 +165,7 @@ func hasData(f *state.Facts, s spec.Service, l Location) (bool, error) {
 
 // IsOfProject reports whether a location has only the project's files, also in the mounts below it.
 func IsOfProject(f *state.Facts, l Location) bool {
-	isWrittenInside := slices.ContainsFunc(f.Places(), func(p spec.Place) bool {
+	isWrittenInside := slices.ContainsFunc(f.Places(), func(p spec.MountedPlace) bool {
 		return spec.IsBelow(l.Place.Path, p.Path) && f.Written[p.Location]
 	})
 	return l.Place.Shipped != "" && !isWrittenInside
@@ -178,7 +178,7 @@ func HaveOnlyProjectFiles(f *state.Facts, all []Location) bool {
 	return len(others) < len(all) && !slices.ContainsFunc(others, hasData)
 }
 
-func Find(f *state.Facts, s spec.Service, p spec.Place) (Location, error) {
+func Find(f *state.Facts, s spec.Service, p spec.MountedPlace) (Location, error) {
 	l := Location{Mount: transfer.Mount{Service: s.Name, Target: p.Target, Name: observe.Redact(f.Local, p.String())}, Place: p}
 	base := p.Source
 	found, exists := f.Volumes[p.Volume]
@@ -212,7 +212,7 @@ func WritableDirs(s spec.Service, isDump bool) (targets []string) {
 		if m.Shipped != "" {
 			isFile = slices.ContainsFunc(s.Files, func(f project.File) bool { return f.Path == m.Shipped && !f.Mode.IsDir() })
 		}
-		if s.KeepsDataIn(m) && !m.ReadOnly && !isFile && (!isDump || !isBesideDump(s, m.Place)) {
+		if s.KeepsDataIn(m) && !m.ReadOnly && !isFile && (!isDump || !isBesideDump(s, m.MountedPlace)) {
 			targets = append(targets, m.Target)
 		}
 	}
@@ -221,7 +221,7 @@ func WritableDirs(s spec.Service, isDump bool) (targets []string) {
 
 // isWritable reports whether a container can write to a directory. A container that has a directory of the system is trusted.
 func isWritable(f *state.Facts, dir string) bool {
-	var mounts []spec.Place
+	var mounts []spec.MountedPlace
 	for _, c := range slices.Concat(f.Containers, f.Others) {
 		mounts = append(mounts, c.Mounts...)
 	}
@@ -230,7 +230,7 @@ func isWritable(f *state.Facts, dir string) bool {
 			mounts = append(mounts, d.Places...)
 		}
 	}
-	return slices.ContainsFunc(mounts, func(m spec.Place) bool {
+	return slices.ContainsFunc(mounts, func(m spec.MountedPlace) bool {
 		return m.Path != "" && !m.ReadOnly && !m.IsSystem && spec.IsBelow(m.Path, dir)
 	})
 }

@@ -16,7 +16,7 @@ func TestTargetsHaveDistinctNames(t *testing.T) {
 func TestADumpDoesNotStandForADirectoryOfTheSystem(t *testing.T) {
 	s := spec.Service{Service: &project.Service{}}
 	for _, source := range []string{"/etc/shop-keys", "/srv/db"} {
-		s.Mounts = append(s.Mounts, spec.Mount{Place: spec.Place{Target: source, Source: source}})
+		s.Mounts = append(s.Mounts, spec.Mount{MountedPlace: spec.MountedPlace{Target: source, Source: source}})
 	}
 	require.Equal(t, []string{"/etc/shop-keys", "/srv/db"}, WritableDirs(s, false))
 	require.Equal(t, []string{"/srv/db"}, WritableDirs(s, true))

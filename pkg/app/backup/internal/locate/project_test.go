@@ -11,8 +11,8 @@ import (
 )
 
 func TestAnEmptyVolumeBesideTheProjectsFilesIsNoData(t *testing.T) {
-	code := Location{Place: spec.Place{Path: t.TempDir(), Shipped: "project/cloud"}}
-	volume := Location{Place: spec.Place{Path: t.TempDir(), Volume: "config"}}
+	code := Location{Place: spec.MountedPlace{Path: t.TempDir(), Shipped: "project/cloud"}}
+	volume := Location{Place: spec.MountedPlace{Path: t.TempDir(), Volume: "config"}}
 	require.True(t, HaveOnlyProjectFiles(&state.Facts{}, []Location{code, volume}))
 	require.False(t, HaveOnlyProjectFiles(&state.Facts{}, []Location{volume}))
 	require.NoError(t, os.WriteFile(volume.Place.Path+"/rows", nil, 0o600))

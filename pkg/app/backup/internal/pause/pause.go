@@ -1,4 +1,4 @@
-// Package pause freezes containers for a few seconds, so that package data can copy their files as
+// Package pause freezes containers for a few seconds, so that package save can copy their files as
 // of one instant. The containers keep their status, their health and their connections. It runs on a node, in the
 // helper process.
 //

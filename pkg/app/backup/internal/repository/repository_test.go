@@ -50,7 +50,7 @@ func (flooder) ContainerWait(context.Context, string, client.ContainerWaitOption
 
 func TestAForgedDefinitionCannotFillTheMemory(t *testing.T) {
 	boxd := flooder{backuptest.NewRecorder(t)}
-	o := boxd.Operation(state.Journal{})
+	o := boxd.Operation(state.OperationJournal{})
 	o.Node.Docker = backuptest.SilentCli{Boxd: boxd}
 	r := &repository.Repository{Op: o, Settings: &project.Backup{Repository: "rest:"}, Service: project.Service{Images: []project.Image{{}}}}
 	_, err := r.ReadDefinition(t.Context(), "forged")

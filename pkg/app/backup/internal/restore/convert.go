@@ -73,7 +73,7 @@ func (c *Conversion) findPlaces() error {
 	if err := decide.CheckData(c.facts, old); err != nil {
 		return err
 	}
-	places, err := locate.PlacesOf(c.facts, old, func(spec.Service, spec.Place) bool { return true })
+	places, err := locate.PlacesOf(c.facts, old, func(spec.Service, spec.MountedPlace) bool { return true })
 	if err != nil {
 		return err
 	}

@@ -33,12 +33,12 @@ func TestWhichErrorsOfPsqlFailARestore(t *testing.T) {
 func TestALoadIntoAVolumeOnTheNetworkIsNoRestore(t *testing.T) {
 	dir := t.TempDir()
 	fsynctest.Write(t, dir, "dump=rows data/rows=loaded logs/log=started")
-	remote := locate.Location{Mount: transfer.Mount{Target: "/data", Name: "the volume nfs", IsRemote: true}, Place: spec.Place{Volume: "nfs"}}
+	remote := locate.Location{Mount: transfer.Mount{Target: "/data", Name: "the volume nfs", IsRemote: true}, Place: spec.MountedPlace{Volume: "nfs"}}
 	logs := locate.Location{Mount: transfer.Mount{Target: "/logs"}}
 	r := newRestorer(&repository.Repository{})
 	i := instance{
 		op: r.op, repo: r.repo, restorer: r,
-		container: &state.Container{Mounts: []spec.Place{{Target: "/data", Source: dir + "/data"}, {Target: "/logs", Source: dir + "/logs"}}},
+		container: &state.Container{Mounts: []spec.MountedPlace{{Target: "/data", Source: dir + "/data"}, {Target: "/logs", Source: dir + "/logs"}}},
 		setup:     setup{arrivals: []staging.Arrival{{Location: logs, Staged: dir + "/staged"}}},
 	}
 	_, err := i.handOver(t.Context(), []locate.Location{remote, logs}, []string{"/logs"})
@@ -55,7 +55,7 @@ func TestALoadIntoAVolumeOnTheNetworkIsNoRestore(t *testing.T) {
 func TestOnlyATrialIsExcusedByALackOfMemory(t *testing.T) {
 	r := backuptest.NewRecorder(t)
 	r.Runs("db-1", "db", r.Dir)
-	o := r.Operation(state.Journal{})
+	o := r.Operation(state.OperationJournal{})
 	restorer := newRestorer(&repository.Repository{Op: o})
 	i := instance{op: restorer.op, repo: restorer.repo, restorer: restorer, project: o.Node.Host(r.Local), setup: setup{isTrial: true}}
 	require.Equal(t, io.EOF, i.blame(t.Context(), io.EOF))

@@ -86,13 +86,13 @@ func (i *instance) define(u setup) (err error) {
 	i.defined.Changed = true
 	i.defined.Consent.ShareData = true // its directory may be inside the mount point of the service's
 	l := i.project.Local
-	if err := os.MkdirAll(l.PartPath(""), 0o700); err != nil {
+	if err := os.MkdirAll(l.DefinitionPath(""), 0o700); err != nil {
 		return err
 	}
 	if err := os.Symlink(filepath.Join(i.op.Node.Root, "run"), filepath.Join(l.Root, "run")); err != nil { // for its secrets
 		return err
 	}
-	return os.WriteFile(l.PartPath(s.Name), project.Pack(spec.Encode(project.Service{Name: s.Name, Hidden: s.Hidden})), 0o600) // for their redaction
+	return os.WriteFile(l.DefinitionPath(s.Name), project.Pack(spec.Encode(project.Service{Name: s.Name, Hidden: s.Hidden})), 0o600) // for their redaction
 }
 
 func (i *instance) await(ctx context.Context) (err error) {

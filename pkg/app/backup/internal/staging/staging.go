@@ -44,7 +44,7 @@ type Arrival struct {
 
 // Expect returns an arrival for each mount that is copied, if all of them fit.
 func Expect(ctx context.Context, o *operation.Operation, facts *state.Facts, mounts []transfer.Mount) (arrivals []Arrival, err error) {
-	var inReach []spec.Place
+	var inReach []spec.MountedPlace
 	for _, m := range mounts {
 		if err := checkRemote(facts, m); err != nil {
 			return nil, err

@@ -29,7 +29,7 @@ func TestWhichMountPointsArrivingDataMayReplace(t *testing.T) {
 	}
 	require.NoError(t, os.Mkdir(dir+"/outer/disk/"+treecopy.LostAndFound, 0o700))
 	check := func(name string) error {
-		return staging.CheckReplaceable(&state.Facts{}, locate.Location{Place: spec.Place{Path: dir + name}})
+		return staging.CheckReplaceable(&state.Facts{}, locate.Location{Place: spec.MountedPlace{Path: dir + name}})
 	}
 	require.NoError(t, check("/outer/disk"))
 	require.ErrorContains(t, check("/outer"), "is a mount point")
@@ -40,8 +40,8 @@ func TestALoadedDatabaseWinsOverAnotherServicesCopyOfItsFiles(t *testing.T) {
 	for _, isFirst := range []bool{true, false} {
 		dir := t.TempDir()
 		fsynctest.Write(t, dir, "all/db/table=torn all/upload=photo loaded/table=whole")
-		outer := staging.Arrival{Location: locate.Location{Place: spec.Place{Path: "/srv"}}, Staged: dir + "/all"}
-		inner := staging.Arrival{Location: locate.Location{Place: spec.Place{Path: "/srv/db"}}, Staged: dir + "/loaded", Prevails: true}
+		outer := staging.Arrival{Location: locate.Location{Place: spec.MountedPlace{Path: "/srv"}}, Staged: dir + "/all"}
+		inner := staging.Arrival{Location: locate.Location{Place: spec.MountedPlace{Path: "/srv/db"}}, Staged: dir + "/loaded", Prevails: true}
 		have, next := outer, inner
 		if isFirst {
 			have, next = inner, outer
@@ -56,7 +56,7 @@ func TestALoadedDatabaseWinsOverAnotherServicesCopyOfItsFiles(t *testing.T) {
 func TestArrivingDataReplacesNoneThatIsInUse(t *testing.T) {
 	r := backuptest.NewRecorder(t)
 	r.Runs("stranger", "", r.Swap().Path)
-	o := r.Operation(state.Journal{})
+	o := r.Operation(state.OperationJournal{})
 	require.ErrorContains(t, staging.Install(t.Context(), o, r.Arrivals(), 7), "stranger also uses "+r.Swap().Path)
 	r.HasOldData()
 
@@ -82,7 +82,7 @@ func TestAnInstallationThatFailsInTheMiddleIsFinished(t *testing.T) {
 	r := backuptest.NewRecorder(t)
 	second := r.Arrivals()[0]
 	second.Staged, second.Place.Path = r.Dir+"/staging/unused", r.Dir+"/later/data"
-	o := r.Operation(state.Journal{})
+	o := r.Operation(state.OperationJournal{})
 	require.ErrorContains(t, staging.Install(t.Context(), o, append(r.Arrivals(), second), 7), "cannot replace")
 	require.True(t, r.Local.Hold().Has("db"))
 
@@ -94,7 +94,7 @@ func TestAnInstallationThatFailsInTheMiddleIsFinished(t *testing.T) {
 func TestDataThatReplacesNoneIsNotReportedAsKept(t *testing.T) {
 	r := backuptest.NewRecorder(t)
 	require.NoError(t, os.RemoveAll(r.Swap().Path))
-	require.NoError(t, staging.Install(t.Context(), r.Operation(state.Journal{}), r.Arrivals(), 7))
+	require.NoError(t, staging.Install(t.Context(), r.Operation(state.OperationJournal{}), r.Arrivals(), 7))
 	require.Empty(t, r.Calls)
 }
 
@@ -102,15 +102,15 @@ func TestWhichPathsArrivingDataMayReplace(t *testing.T) {
 	known, foreign := t.TempDir(), t.TempDir()
 	fsynctest.Write(t, known, "rows")
 	fsynctest.Write(t, foreign, "rows")
-	facts := &state.Facts{Record: state.Record{Data: map[string]state.Data{"db": {Places: []spec.Place{{Location: known}}}}}}
-	check := func(p spec.Place) error {
+	facts := &state.Facts{Record: state.Record{Data: map[string]state.Data{"db": {Places: []spec.MountedPlace{{Location: known}}}}}}
+	check := func(p spec.MountedPlace) error {
 		p.Location = p.Path
 		return staging.CheckReplaceable(facts, locate.Location{Place: p})
 	}
-	for _, p := range []spec.Place{{Path: known}, {Path: t.TempDir()}, {Path: foreign + "/missing"}, {Path: foreign, Volume: "v"}, {Path: foreign, Shipped: "data"}} {
+	for _, p := range []spec.MountedPlace{{Path: known}, {Path: t.TempDir()}, {Path: foreign + "/missing"}, {Path: foreign, Volume: "v"}, {Path: foreign, Shipped: "data"}} {
 		require.NoError(t, check(p), p)
 	}
-	require.ErrorContains(t, check(spec.Place{Path: foreign}), "the group has not used it")
-	require.ErrorContains(t, check(spec.Place{Path: foreign + "/rows"}), "the group has not used it")
-	require.ErrorContains(t, check(spec.Place{Path: "/", Volume: "v"}), "is a mount point")
+	require.ErrorContains(t, check(spec.MountedPlace{Path: foreign}), "the group has not used it")
+	require.ErrorContains(t, check(spec.MountedPlace{Path: foreign + "/rows"}), "the group has not used it")
+	require.ErrorContains(t, check(spec.MountedPlace{Path: "/", Volume: "v"}), "is a mount point")
 }

@@ -31,14 +31,14 @@ func Destination(ctx context.Context, o *operation.Operation, f *state.Facts, na
 	case !exists, !s.KeepsDataIn(m):
 		return l, fmt.Errorf("service %s has data at %s, and this revision mounts nothing there to keep it in", name, target)
 	case m.Kind == spec.Inherited:
-		m.Place, err = anonymousVolume(ctx, o, f, s, target)
+		m.MountedPlace, err = anonymousVolume(ctx, o, f, s, target)
 	case m.Volume != "":
 		err = namedVolume(ctx, o, f, s, m.Volume)
 	}
 	if err != nil {
 		return l, fmt.Errorf("cannot create the volume at %s of service %s: %w", target, name, err)
 	}
-	return locate.Find(f, s, m.Place)
+	return locate.Find(f, s, m.MountedPlace)
 }
 
 // checkRemote keeps a local volume from taking the name of an external one that has to be on a network file system.
@@ -66,7 +66,7 @@ func createVolume(ctx context.Context, o *operation.Operation, f *state.Facts, o
 }
 
 // anonymousVolume returns the volume that the service's container inherits.
-func anonymousVolume(ctx context.Context, o *operation.Operation, f *state.Facts, s spec.Service, target string) (p spec.Place, err error) {
+func anonymousVolume(ctx context.Context, o *operation.Operation, f *state.Facts, s spec.Service, target string) (p spec.MountedPlace, err error) {
 	if s.Replicas > 1 {
 		return p, errors.New("each replica would need its own")
 	}
@@ -74,7 +74,7 @@ func anonymousVolume(ctx context.Context, o *operation.Operation, f *state.Facts
 	if err != nil {
 		return p, err
 	}
-	p = spec.Place{Target: target, Volume: name, Location: spec.VolumeLocation(name, "")}
+	p = spec.MountedPlace{Target: target, Volume: name, Location: spec.VolumeLocation(name, "")}
 	f.Record.Volumes[s.Name] = f.Record.Volumes[s.Name].With("1", p)
 	return p, f.Record.SaveData(o.Local)
 }

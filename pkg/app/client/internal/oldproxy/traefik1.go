@@ -53,8 +53,8 @@ func frontendRoutes(labels tree, c Container) []Route {
 // parseRule1 reads a rule such as "Host:a,b;PathPrefixStrip:/c", by writing it in the syntax of version 2.
 func parseRule1(rule string) []alternative {
 	matchers := []string{"HostRegexp(`.*`)"}
-	for part := range strings.SplitSeq(rule, ";") {
-		if name, args, hasArgs := strings.Cut(part, ":"); hasArgs {
+	for clause := range strings.SplitSeq(rule, ";") {
+		if name, args, hasArgs := strings.Cut(clause, ":"); hasArgs {
 			matchers = append(matchers, name+"(`"+strings.Join(listOf(args), "`,`")+"`)")
 		}
 	}

@@ -12,7 +12,7 @@ import (
 
 // A Service is a service's entry and definition in a revision.
 type Service struct {
-	Entry project.Entry // its Part is empty if the definition is yet to be stored
+	Entry project.Entry // its DefinitionID is empty if the definition is yet to be stored
 	project.Service
 }
 
@@ -98,7 +98,7 @@ func (r Request) Merge() (merged Services, err error) {
 
 // inPlaceOf takes the zero value for a service that has gone.
 func inPlaceOf(then, now Service) Service {
-	then.Service, then.Entry.Part = then.WithBackupOf(now.Service), ""
+	then.Service, then.Entry.DefinitionID = then.WithBackupOf(now.Service), ""
 	if now.Name != "" {
 		then.Entry.Constraints = now.Entry.Constraints
 	}

@@ -80,7 +80,7 @@ func (c Cluster) Credentials(ctx context.Context) ([]authority.Credential, error
 // It is the view's only write: it uploads the images to the blob store, and holds a claim until it returns.
 func (c Cluster) WithImages(ctx context.Context, groups *catalog.Catalog, p catalog.Project, services []string, read func(context.Context) error) error {
 	claim := transfer.Claim{Verb: string(plan.Restore)}
-	return c.writer.WithClaim(ctx, groups, c.status.Store, p, services, claim, func(ctx context.Context, _ *catalog.Claim) error { return read(ctx) })
+	return c.writer.WithClaim(ctx, groups, c.status.Store, p, services, claim, func(ctx context.Context, _ *catalog.HeldClaim) error { return read(ctx) })
 }
 
 // A Node answers questions about one group.

@@ -17,8 +17,8 @@ import (
 	"github.com/corebox-os/corebox/pkg/model/layout"
 )
 
-// A Claim is what a node says of itself in a queue.
-type Claim struct {
+// A Candidacy is what a node says of itself in a queue.
+type Candidacy struct {
 	// Active says that the node has started the units.
 	Active bool `json:"active,omitempty"`
 	// Unfit is why the node would rather not hold the lock.
@@ -26,14 +26,14 @@ type Claim struct {
 	Addresses []netip.Addr `json:"addresses,omitempty"`
 }
 
-// CannotCarry is the Claim.Unfit of a node that refuses an address, such as that of its router.
+// CannotCarry is the Candidacy.Unfit of a node that refuses an address, such as that of its router.
 const CannotCarry = "cannot carry the address"
 
 // An Entry is one node's place in a queue.
 type Entry struct {
 	Lock string
 	Node string
-	Claim
+	Candidacy
 
 	Key      string
 	Value    string
@@ -70,8 +70,8 @@ func EntryOf(kv *mvccpb.KeyValue) Entry {
 	lock, rest, _ := strings.Cut(strings.TrimPrefix(e.Key, layout.Locks), "/")
 	e.Lock = lock
 	e.Node, _, _ = strings.Cut(rest, "/")
-	if json.Unmarshal(kv.Value, &e.Claim) != nil {
-		e.Claim = Claim{Unfit: "unreadable"} // it keeps its place, because it may be the holder
+	if json.Unmarshal(kv.Value, &e.Candidacy) != nil {
+		e.Candidacy = Candidacy{Unfit: "unreadable"} // it keeps its place, because it may be the holder
 	}
 	return e
 }

@@ -19,7 +19,7 @@ func TestQueuesSettle(t *testing.T) {
 	for range 1000 {
 		var q Queue
 		for i := range 1 + random.IntN(6) {
-			q = append(q, Entry{Key: fmt.Sprint(i), Claim: Claim{Unfit: []string{"", "drained", "failed"}[random.IntN(3)]}})
+			q = append(q, Entry{Key: fmt.Sprint(i), Candidacy: Candidacy{Unfit: []string{"", "drained", "failed"}[random.IntN(3)]}})
 		}
 		for turns := 0; q.Role(q[0].Key) == Yield; turns++ {
 			if turns == len(q) {

@@ -51,7 +51,7 @@ type candidate struct {
 	begin func()
 	wake  chan struct{}
 
-	place    place
+	place    queueKey
 	host     *host
 	yielding bool      // it has begun to give the lock up, and must finish that
 	yielded  time.Time // when it last stopped its units for a successor
@@ -65,7 +65,7 @@ type candidate struct {
 func newCandidate(l *Locks, w wish) *candidate {
 	name := w.lock.Name
 	c := &candidate{locks: l, wish: w, files: fence.Files{Root: l.Root, Name: name, System: l.System}, log: l.Log.WithField("lock", name), wake: make(chan struct{}, 1)}
-	c.place = place{store: l.Store, prefix: lockqueue.Prefix(name), key: lockqueue.Key(name, l.Node, l.BootID)}
+	c.place = queueKey{store: l.Store, prefix: lockqueue.Prefix(name), key: lockqueue.Key(name, l.Node, l.BootID)}
 	c.host = newHost(c)
 	return c
 }
@@ -204,7 +204,7 @@ func (c *candidate) recheckBar(ctx context.Context) error {
 
 // queue extends the term if a quorum confirms that this node holds the lock.
 func (c *candidate) queue(ctx context.Context, w wish, report report, now *outcome) error {
-	claim := lockqueue.Claim{Active: c.files.Phase() == fence.Active, Unfit: report.unfit, Addresses: w.lock.Addresses}
+	claim := lockqueue.Candidacy{Active: c.files.Phase() == fence.Active, Unfit: report.unfit, Addresses: w.lock.Addresses}
 	if w.drain == Drained {
 		claim.Unfit = "drained"
 	}

@@ -14,9 +14,9 @@ import (
 	"github.com/corebox-os/corebox/pkg/cluster/mirror"
 )
 
-// A place is this node's key in a queue. Every write names the revision that it has read, so one
+// A queueKey is this node's key in a queue. Every write names the revision that it has read, so one
 // that arrives after its timeout changes nothing that a later round relies on.
-type place struct {
+type queueKey struct {
 	store       *clientv3.Client
 	prefix, key string
 
@@ -24,10 +24,10 @@ type place struct {
 	ttl   time.Duration    // of the lease
 }
 
-func (p *place) taken() bool { return p.lease != 0 }
+func (p *queueKey) taken() bool { return p.lease != 0 }
 
 // renew returns the queue, in which the node's key will last for ttl from the time of the call.
-func (p *place) renew(ctx context.Context, ttl time.Duration, claim lockqueue.Claim) (lockqueue.Queue, error) {
+func (p *queueKey) renew(ctx context.Context, ttl time.Duration, claim lockqueue.Candidacy) (lockqueue.Queue, error) {
 	if err := p.renewLease(ctx, ttl); err != nil {
 		return nil, err
 	}
@@ -52,7 +52,7 @@ func (p *place) renew(ctx context.Context, ttl time.Duration, claim lockqueue.Cl
 	}
 }
 
-func (p *place) renewLease(ctx context.Context, ttl time.Duration) error {
+func (p *queueKey) renewLease(ctx context.Context, ttl time.Duration) error {
 	if p.taken() && p.ttl == ttl {
 		_, err := p.store.KeepAliveOnce(ctx, p.lease)
 		if !errors.Is(err, rpctypes.ErrLeaseNotFound) {
@@ -68,7 +68,7 @@ func (p *place) renewLease(ctx context.Context, ttl time.Duration) error {
 }
 
 // leave deletes the key.
-func (p *place) leave(ctx context.Context) error {
+func (p *queueKey) leave(ctx context.Context) error {
 	for {
 		reply, err := p.store.Get(ctx, p.key)
 		if err != nil || len(reply.Kvs) == 0 {
@@ -82,7 +82,7 @@ func (p *place) leave(ctx context.Context) error {
 }
 
 // watch pokes wake at each change of the queue, until ctx ends. It only saves time.
-func (p *place) watch(ctx context.Context, wake chan<- struct{}) {
+func (p *queueKey) watch(ctx context.Context, wake chan<- struct{}) {
 	mirror.Follow(ctx, p.store, mirror.Prefix(p.prefix), mirror.Follower{
 		Load:   func() (func(*mvccpb.KeyValue), func()) { return func(*mvccpb.KeyValue) {}, func() { poke(wake) } },
 		Change: func([]*mvccpb.Event) { poke(wake) },

@@ -1,4 +1,4 @@
-package depot
+package blobserver
 
 import (
 	"context"
@@ -23,28 +23,28 @@ import (
 )
 
 func TestANodeGetsTheSavedImagesOfItsOwnServices(t *testing.T) {
-	f := newDepotFleet(t)
+	f := newServerFleet(t)
 	f.put(layout.Nodes+callertest.Name, fmt.Sprintf(`{"name": %q, "id": %q}`, callertest.Name, callertest.ID))
 	f.put(layout.BackupsAccess, `{"repository": "s3:all"}`)
 	own, lost, other := project.Image{Pinned: "own"}, project.Image{Pinned: "lost"}, project.Image{Pinned: "other"}
 	elsewhere := project.Placement{Name: "db", Constraints: f.selector("role=db")}
-	r := f.revision(1, "", project.Entry{Part: partID(1)}, project.Entry{Part: partID(2), Placement: elsewhere})
+	r := f.revision(1, "", project.Entry{DefinitionID: definitionID(1)}, project.Entry{DefinitionID: definitionID(2), Placement: elsewhere})
 	f.put(keys.Rollouts+"shop", records.Encode(rollout.Rollout{Stable: r, Target: r}))
 	for id, images := range map[int][]project.Image{1: {own, lost}, 2: {other}} {
-		part, err := json.Marshal(project.Service{Images: images})
+		plain, err := json.Marshal(project.Service{Images: images})
 		require.NoError(t, err)
-		f.put(keys.Part("shop", partID(id)), string(project.Pack(part)))
+		f.put(keys.Definition("shop", definitionID(id)), string(project.Pack(plain)))
 	}
 	write := func(content string) string {
 		digest := fmt.Sprintf("%x", sha256.Sum256([]byte(content)))
-		require.NoError(t, blobstore.Write(f.depot.blobs().File("shop", digest), digest, strings.NewReader(content)))
+		require.NoError(t, blobstore.Write(f.server.blobs().File("shop", digest), digest, strings.NewReader(content)))
 		return digest
 	}
 	layer, foreign, searches := write("layer"), write("of another service"), 0
-	f.depot.Call = func(_ context.Context, r transfer.Request) (transfer.Reply, error) {
+	f.server.Call = func(_ context.Context, r transfer.Request) (transfer.Reply, error) {
 		searches++
 		if key := r.Blobs["shop"][0]; key == savedcluster.ImageKey("shop", own) {
-			return transfer.Reply{}, f.depot.blobs().AddImage("shop", savedcluster.Image{Key: key, Blobs: []project.Blob{{Digest: layer}}})
+			return transfer.Reply{}, f.server.blobs().AddImage("shop", savedcluster.Image{Key: key, Blobs: []project.Blob{{Digest: layer}}})
 		}
 		return transfer.Reply{}, nil
 	}
@@ -80,13 +80,13 @@ func TestALabelOfItsOwnGetsANodeNoPrivateImage(t *testing.T) {
 		"a private service":  {true, "", http.StatusForbidden},
 		"a registry's login": {false, "secret", http.StatusForbidden},
 	} {
-		f, image := newDepotFleet(t), project.Image{Pinned: "db"}
+		f, image := newServerFleet(t), project.Image{Pinned: "db"}
 		f.put(layout.Nodes+callertest.Name, fmt.Sprintf(`{"name": %q, "id": %q, "labels": {"db": ""}}`, callertest.Name, callertest.ID))
-		r := f.revision(1, "db", project.Entry{Part: partID(1), Private: c.isPrivate})
+		r := f.revision(1, "db", project.Entry{DefinitionID: definitionID(1), Private: c.isPrivate})
 		f.put(keys.Rollouts+"shop", records.Encode(rollout.Rollout{Stable: r, Target: r}))
-		part, err := json.Marshal(project.Service{Images: []project.Image{image}, RegistryAuth: c.login})
+		plain, err := json.Marshal(project.Service{Images: []project.Image{image}, RegistryAuth: c.login})
 		require.NoError(t, err)
-		f.put(keys.Part("shop", partID(1)), string(project.Pack(part)))
+		f.put(keys.Definition("shop", definitionID(1)), string(project.Pack(plain)))
 		require.Equal(t, c.want, f.ask(f.as(layout.Node), http.MethodGet, blobstore.ImagePath("shop", savedcluster.ImageKey("shop", image)), "").Code, name)
 	}
 }

@@ -17,7 +17,7 @@ func TestNoReaderCanTestAGuessAgainstAManifest(t *testing.T) {
 	f := newFleet(t, 0)
 	large := []project.File{{Path: "project/a", Data: make([]byte, 5<<20)}}
 	seal := func(group string) project.Manifest {
-		p := f.open().parts(group)
+		p := f.open().definitions(group)
 		require.NoError(t, p.loadSalt(t.Context()))
 		m, err := p.seal(project.Loaded{Source: []byte("1234"), Services: []project.Service{{Hidden: []string{"1234"}}, {Files: large}}, Placements: make([]project.Placement, 2)})
 		require.NoError(t, err)
@@ -25,16 +25,16 @@ func TestNoReaderCanTestAGuessAgainstAManifest(t *testing.T) {
 	}
 	actual, guess := seal("shop"), seal("other")
 	require.NotEqual(t, actual.Source, guess.Source)
-	require.NotEqual(t, actual.Services[0].Part, guess.Services[0].Part)
+	require.NotEqual(t, actual.Services[0].DefinitionID, guess.Services[0].DefinitionID)
 	require.NotEqual(t, actual.Services[1].Blobs, guess.Services[1].Blobs)
 }
 
-func TestLargeFilesTravelBesideTheirPart(t *testing.T) {
+func TestLargeFilesTravelBesideTheirDefinition(t *testing.T) {
 	whole := project.Service{Name: "web", Files: []project.File{{Path: "project/a", Data: make([]byte, 5<<20)}, {Path: "project/b", Data: []byte("b")}}}
-	p := &parts{fresh: map[string][]byte{}}
+	p := &definitions{fresh: map[string][]byte{}}
 	m, err := p.seal(project.Loaded{Services: []project.Service{whole}, Placements: make([]project.Placement, 1)})
 	require.NoError(t, err)
-	stored, err := p.service(t.Context(), m.Services[0].Part)
+	stored, err := p.service(t.Context(), m.Services[0].DefinitionID)
 	require.NoError(t, err)
 	require.Equal(t, whole.Outlined(), stored.Outlined())
 	archive := p.blobs[m.Services[0].Blobs[0]]
@@ -53,9 +53,9 @@ func TestLargeFilesTravelBesideTheirPart(t *testing.T) {
 	require.ErrorContains(t, err, "damaged")
 }
 
-// A Depot gives a private part only to nodes whose labels an operator has granted.
+// A blob server gives a private definition only to nodes whose labels an operator has granted.
 func TestAServiceWithHiddenValuesIsPrivate(t *testing.T) {
-	p := &parts{salt: []byte("salt"), fresh: map[string][]byte{}}
+	p := &definitions{salt: []byte("salt"), fresh: map[string][]byte{}}
 	m, err := p.seal(project.Loaded{
 		Services:   []project.Service{{Name: "web"}, {Name: "db", Hidden: []string{"password"}}},
 		Placements: []project.Placement{{Name: "web"}, {Name: "db"}},
@@ -65,34 +65,34 @@ func TestAServiceWithHiddenValuesIsPrivate(t *testing.T) {
 	}
 }
 
-func TestOnlyUnusedPartsAreDeleted(t *testing.T) {
+func TestOnlyUnusedDefinitionsAreDeleted(t *testing.T) {
 	f := newFleet(t, 0)
 	f.put(layout.Nodes+"n1", `{"name":"n1"}`)
-	f.put(keys.Part("shop", "unused"), "x")
-	f.put(keys.Part("shop2", "unused"), "x")
+	f.put(keys.Definition("shop", "unused"), "x")
+	f.put(keys.Definition("shop2", "unused"), "x")
 	for _, name := range []string{"first", "second"} {
 		f.must(f.setProject(project.Service{Name: name}))
 	}
-	if value, err := keys.Get(t.Context(), f.store, keys.Part("shop", "unused")); value != nil || err != nil {
+	if value, err := keys.Get(t.Context(), f.store, keys.Definition("shop", "unused")); value != nil || err != nil {
 		t.Errorf("a new revision leaves an unused part: %v", err)
 	}
-	f.put(keys.Part("shop", "the last write"), "x")
+	f.put(keys.Definition("shop", "the last write"), "x")
 	c := f.open()
 	sweep := func(meanwhile func()) {
-		listed, err := f.store.Get(t.Context(), keys.Part("shop", ""), clientv3.WithPrefix())
+		listed, err := f.store.Get(t.Context(), keys.Definition("shop", ""), clientv3.WithPrefix())
 		f.must(err)
 		meanwhile()
-		f.must(Writer{Store: f.store}.sweepParts(t.Context(), c, "shop", c.Groups["shop"].Revisions, listed.Kvs))
+		f.must(Writer{Store: f.store}.sweepDefinitions(t.Context(), c, "shop", c.Groups["shop"].Revisions, listed.Kvs))
 	}
-	anotherOperatorWrites := func() { f.put(keys.Part("shop", "of another operator"), "x") }
+	anotherOperatorWrites := func() { f.put(keys.Definition("shop", "of another operator"), "x") }
 	sweep(anotherOperatorWrites)
 	sweep(anotherOperatorWrites) // now it has been listed, and is written again
-	want := map[string]bool{keys.Part("shop2", "unused"): true, keys.Part("shop", "of another operator"): true, keys.Part("shop", saltID): true}
-	want[keys.Part("shop", "the last write")] = false
+	want := map[string]bool{keys.Definition("shop2", "unused"): true, keys.Definition("shop", "of another operator"): true, keys.Definition("shop", saltID): true}
+	want[keys.Definition("shop", "the last write")] = false
 	for _, r := range c.Groups["shop"].Revisions {
 		m, err := c.Manifest(t.Context(), "shop", r)
 		f.must(err)
-		want[keys.Part("shop", m.Source)], want[keys.Part("shop", m.Services[0].Part)] = true, true
+		want[keys.Definition("shop", m.Source)], want[keys.Definition("shop", m.Services[0].DefinitionID)] = true, true
 	}
 	for key, kept := range want {
 		if value, err := keys.Get(t.Context(), f.store, key); err != nil || (value != nil) != kept {

@@ -21,8 +21,8 @@ type Hindrance string
 
 func (h Hindrance) Error() string { return string(h) }
 
-// A Trial restores a new snapshot into a scratch directory, and starts a second instance on that.
-type Trial struct {
+// A Verification restores a new snapshot into a scratch directory, and starts a second instance on that.
+type Verification struct {
 	op          *operation.Operation
 	repo        *repository.Repository
 	restorer    *restorer
@@ -32,12 +32,12 @@ type Trial struct {
 	HasUsedDump bool              // after the files of its server had failed
 }
 
-// NewTrial takes the data that the snapshot has, and the data that only its dump stands for.
-func NewTrial(r *repository.Repository, s transfer.Snapshot, data, remote []locate.Location) *Trial {
-	return &Trial{op: r.Op, repo: r, restorer: newRestorer(r), snapshot: s, data: data, remote: remote}
+// NewVerification takes the data that the snapshot has, and the data that only its dump stands for.
+func NewVerification(r *repository.Repository, s transfer.Snapshot, data, remote []locate.Location) *Verification {
+	return &Verification{op: r.Op, repo: r, restorer: newRestorer(r), snapshot: s, data: data, remote: remote}
 }
 
-func (t *Trial) TryDump(ctx context.Context, dir string) error {
+func (t *Verification) TryDump(ctx context.Context, dir string) error {
 	facts, err := t.op.Look(ctx, t.repo.Service)
 	if err != nil {
 		return err
@@ -46,9 +46,9 @@ func (t *Trial) TryDump(ctx context.Context, dir string) error {
 	for i, target := range locate.WritableDirs(facts.Services[0], len(t.repo.Settings.Dump) > 0) {
 		m, _ := facts.Services[0].MountAt(target)
 		if at := slices.IndexFunc(t.data, func(l locate.Location) bool { return l.Target == target }); at >= 0 {
-			m.Place = t.data[at].Place // the definition does not say where an anonymous volume is
+			m.MountedPlace = t.data[at].Place // the definition does not say where an anonymous volume is
 		}
-		arrivals = append(arrivals, staging.Arrival{Location: locate.Location{Mount: transfer.Mount{Target: target}, Place: m.Place}, Staged: filepath.Join(dir, strconv.Itoa(i))})
+		arrivals = append(arrivals, staging.Arrival{Location: locate.Location{Mount: transfer.Mount{Target: target}, Place: m.MountedPlace}, Staged: filepath.Join(dir, strconv.Itoa(i))})
 	}
 	loaded, _, err := t.restorer.loadDump(ctx, t.snapshot, dir, setup{arrivals: arrivals, isTrial: true})
 	if err != nil {
@@ -74,7 +74,7 @@ func (i *instance) judge(ctx context.Context, remote []locate.Location, bytes in
 }
 
 // arrivalsIn returns an arrival for each location of the snapshot's data.
-func (t *Trial) arrivalsIn(dir string) (arrivals []staging.Arrival) {
+func (t *Verification) arrivalsIn(dir string) (arrivals []staging.Arrival) {
 	for i, l := range t.data {
 		arrivals = append(arrivals, staging.Arrival{Location: l, Staged: filepath.Join(dir, strconv.Itoa(i))})
 	}
@@ -82,7 +82,7 @@ func (t *Trial) arrivalsIn(dir string) (arrivals []staging.Arrival) {
 }
 
 // TryServer restores a server as a restore would. A server without dumps reads all its files at its start.
-func (t *Trial) TryServer(ctx context.Context, dir string) error {
+func (t *Verification) TryServer(ctx context.Context, dir string) error {
 	server, err := t.restorer.readServer(ctx, t.snapshot)
 	if err != nil {
 		return err
@@ -102,7 +102,7 @@ func (t *Trial) TryServer(ctx context.Context, dir string) error {
 }
 
 // TryFiles blames the snapshot only if the service works without any data. Otherwise it cannot start alone.
-func (t *Trial) TryFiles(ctx context.Context, dir string) error {
+func (t *Verification) TryFiles(ctx context.Context, dir string) error {
 	arrivals := t.arrivalsIn(dir)
 	if err := t.restorer.downloadAll(ctx, t.snapshot, arrivals); err != nil {
 		return err

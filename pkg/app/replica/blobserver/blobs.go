@@ -1,6 +1,6 @@
 //go:build !client
 
-package depot
+package blobserver
 
 import (
 	"context"
@@ -19,13 +19,13 @@ import (
 	"github.com/corebox-os/corebox/pkg/model/project"
 )
 
-func (d *Depot) blobs() blobstore.Store {
+func (d *Server) blobs() blobstore.Store {
 	return blobstore.Store{Root: d.Root, Transfers: &d.transfers}
 }
 
 // KeepImages runs until ctx ends. It copies the images that this replica lacks from the others, and
 // deletes the images that have left the groups' histories.
-func (d *Depot) KeepImages(ctx context.Context) {
+func (d *Server) KeepImages(ctx context.Context) {
 	reported := ""
 	records.Retry(ctx, func() error {
 		reply, err := keys.Commit(ctx, d.Store, nil, clientv3.OpGet(keys.Specs, clientv3.WithPrefix()))
@@ -60,7 +60,7 @@ func awaitSpecs(ctx context.Context, store *clientv3.Client, after int64) error 
 }
 
 // usedBlobs returns the files that the revisions need.
-func (d *Depot) usedBlobs(ctx context.Context, groups map[string]rollout.Group) (map[string]bool, error) {
+func (d *Server) usedBlobs(ctx context.Context, groups map[string]rollout.Group) (map[string]bool, error) {
 	used := map[string]bool{}
 	for name, group := range groups {
 		_, noBlobs := os.Stat(d.blobs().File(name, ""))

@@ -11,8 +11,8 @@ import (
 	"github.com/corebox-os/corebox/pkg/model/project"
 )
 
-// A trial is a deploy that is under way, as it concerns the vitals of one service.
-type trial struct {
+// A pendingDeploy is a deploy on trial, as it concerns the vitals of one service.
+type pendingDeploy struct {
 	began          time.Time // zero if there is none
 	changesService bool
 	isClosed       bool // by a transaction, whose revert begins after its stops
@@ -29,7 +29,7 @@ func (n Node) trialStart(group string) time.Time {
 
 // compare is Want.Compare, except that a container which the trial has stopped has not failed,
 // and a migration which it has yet to start has not completed.
-func (t trial) compare(w condition.Want, facts condition.Facts) []condition.Finding {
+func (t pendingDeploy) compare(w condition.Want, facts condition.Facts) []condition.Finding {
 	findings := w.Compare(facts)
 	if t.began.IsZero() || w.IsHalted {
 		return findings

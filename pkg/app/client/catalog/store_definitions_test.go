@@ -11,7 +11,7 @@ import (
 	"github.com/corebox-os/corebox/pkg/model/project"
 )
 
-func TestARevisionWritesOnlyThePartsThatTheStoreLacks(t *testing.T) {
+func TestARevisionWritesOnlyTheDefinitionsThatTheStoreLacks(t *testing.T) {
 	f := newFleet(t, 0)
 	f.put(layout.Nodes+"n1", `{"name":"n1"}`)
 	written := func(key string) int64 {
@@ -22,7 +22,7 @@ func TestARevisionWritesOnlyThePartsThatTheStoreLacks(t *testing.T) {
 	}
 	set := func(version string) (web, db string) {
 		c := f.open()
-		p := c.parts("shop")
+		p := c.definitions("shop")
 		require.NoError(t, p.prepare(t.Context()))
 		m, err := p.seal(project.Loaded{
 			Services:   []project.Service{{Name: "web", Files: []project.File{{Path: "project/a", Data: []byte(version)}}}, {Name: "db"}},
@@ -31,7 +31,7 @@ func TestARevisionWritesOnlyThePartsThatTheStoreLacks(t *testing.T) {
 		require.NoError(t, err)
 		_, _, err = Writer{Store: f.store}.Set(t.Context(), c, c.Draft("shop", m.Encode()), "alice")
 		require.NoError(t, err)
-		return keys.Part("shop", m.Services[0].Part), keys.Part("shop", m.Services[1].Part)
+		return keys.Definition("shop", m.Services[0].DefinitionID), keys.Definition("shop", m.Services[1].DefinitionID)
 	}
 	_, db := set("1")
 	first := written(db)
@@ -54,7 +54,7 @@ func TestAnArchiveHasItsServicesLastOneAsItsBase(t *testing.T) {
 	require.NoError(t, f.setProject(archived("web", "1")))
 	for _, name := range []string{"web", "renamed"} {
 		c := f.open()
-		p := c.parts("shop")
+		p := c.definitions("shop")
 		require.NoError(t, p.loadSalt(t.Context()))
 		m, err := p.seal(project.Loaded{Services: []project.Service{archived(name, "2")}, Placements: []project.Placement{{Name: name}}})
 		require.NoError(t, err)

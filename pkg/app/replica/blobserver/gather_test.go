@@ -1,4 +1,4 @@
-package depot
+package blobserver
 
 import (
 	"crypto/x509"
@@ -14,9 +14,9 @@ import (
 )
 
 func TestWhoMayHaveAReplicaGatherBlobs(t *testing.T) {
-	f := newDepotFleet(t)
+	f := newServerFleet(t)
 	digest := records.Digest([]byte("of another group"))
-	require.NoError(t, blobstore.Write(f.depot.blobs().File("blog", digest), digest, strings.NewReader("of another group")))
+	require.NoError(t, blobstore.Write(f.server.blobs().File("blog", digest), digest, strings.NewReader("of another group")))
 	wanted := `{"digests":["` + digest + `"]}`
 	check := func(chain []*x509.Certificate, group, body string, status int, want string) {
 		t.Helper()
@@ -34,12 +34,12 @@ func TestWhoMayHaveAReplicaGatherBlobs(t *testing.T) {
 	check(deployer, "blog", wanted, http.StatusForbidden, "")
 	check(deployer, "shop", `{"builder":"n1"}`, http.StatusForbidden, "only an operator")
 	check(deployer, "shop", wanted, http.StatusOK, `{"missing":["`+digest)
-	require.NoFileExists(t, f.depot.blobs().File("shop", digest))
+	require.NoFileExists(t, f.server.blobs().File("shop", digest))
 
 	for _, body := range []string{"", `{"digests":["../blog/` + digest[8:] + `"]}`, strings.Repeat(" ", blobstore.MaxWanted) + wanted} {
 		check(operator, "shop", body, http.StatusBadRequest, "expected SHA-256 digests")
 	}
 	check(operator, "shop", `{"builder":"absent"}`, http.StatusOK, "absent")
 	check(operator, "shop", wanted, http.StatusOK, "{}")
-	require.FileExists(t, f.depot.blobs().File("shop", digest))
+	require.FileExists(t, f.server.blobs().File("shop", digest))
 }

@@ -18,11 +18,11 @@ import (
 	"github.com/corebox-os/corebox/pkg/model/project"
 )
 
-// saltID is the part with the key of a group's hashes. Plain hashes would let every node test guesses.
+// saltID is the ID under which the key of a group's hashes is stored. Plain hashes would let every node test guesses.
 const saltID = "salt"
 
-// parts has the parts of one group: the stored parts, and the parts that Read has made.
-type parts struct {
+// definitions has the definitions of one group: the stored ones, and the new ones that Read has made.
+type definitions struct {
 	store *memo
 	group string
 	salt  []byte
@@ -38,9 +38,9 @@ type parts struct {
 	found   []project.Stored // see NoteStored
 }
 
-func (c *Catalog) parts(group string) *parts {
+func (c *Catalog) definitions(group string) *definitions {
 	if c.projects[group] == nil {
-		p := &parts{store: c.store, group: group, fresh: map[string][]byte{}, blobs: map[string]blobstore.Blob{}}
+		p := &definitions{store: c.store, group: group, fresh: map[string][]byte{}, blobs: map[string]blobstore.Blob{}}
 		p.inherit = func(all []project.Service) []project.Service {
 			return project.Inherit(group, all, c.Backups, p.writers...)
 		}
@@ -49,11 +49,11 @@ func (c *Catalog) parts(group string) *parts {
 	return c.projects[group]
 }
 
-func (p *parts) loadSalt(ctx context.Context) error {
+func (p *definitions) loadSalt(ctx context.Context) error {
 	if p.salt != nil {
 		return nil
 	}
-	key := keys.Part(p.group, saltID)
+	key := keys.Definition(p.group, saltID)
 	if err := p.store.getAll(ctx, keys.Document(p.group, ""), key); err != nil { // a plan needs the documents next
 		return fmt.Errorf("cannot read group %s: %w", p.group, err)
 	}
@@ -65,8 +65,8 @@ func (p *parts) loadSalt(ctx context.Context) error {
 }
 
 // prepare must come before a project is loaded.
-func (p *parts) prepare(ctx context.Context) (err error) {
-	defer p.store.list(ctx, keys.Part(p.group, ""))()
+func (p *definitions) prepare(ctx context.Context) (err error) {
+	defer p.store.list(ctx, keys.Definition(p.group, ""))()
 	if err := p.loadSalt(ctx); err != nil {
 		return err
 	}
@@ -77,17 +77,17 @@ func (p *parts) prepare(ctx context.Context) (err error) {
 	return nil
 }
 
-func (p *parts) hash(data []byte) string {
+func (p *definitions) hash(data []byte) string {
 	h := hmac.New(sha256.New, p.salt)
 	h.Write(data)
 	return fmt.Sprintf("%x", h.Sum(nil)[:16])
 }
 
-func (p *parts) add(what string, plain []byte) (id string, err error) {
+func (p *definitions) add(what string, plain []byte) (id string, err error) {
 	packed := project.Pack(plain)
-	if len(packed) > project.MaxPart {
+	if len(packed) > project.MaxDefinitionBytes {
 		return "", fmt.Errorf("%s has %d KiB after compression, and the limit is %d KiB; put large files into the image, or mount an absolute path of the node",
-			what, len(packed)>>10, project.MaxPart>>10)
+			what, len(packed)>>10, project.MaxDefinitionBytes>>10)
 	}
 	id = p.hash(plain)
 	p.fresh[id] = packed
@@ -95,10 +95,10 @@ func (p *parts) add(what string, plain []byte) (id string, err error) {
 }
 
 // addSource leaves out Inputs that are too large, because only an export needs them.
-func (p *parts) addSource(loaded project.Loaded) (id string, err error) {
+func (p *definitions) addSource(loaded project.Loaded) (id string, err error) {
 	inputs := loaded.Inputs.Encode()
 	packed := project.PackSource(loaded.Source, inputs)
-	if len(packed) > project.MaxPart {
+	if len(packed) > project.MaxDefinitionBytes {
 		return p.add("the Compose file", loaded.Source)
 	}
 	id = p.hash(append(inputs, loaded.Source...))
@@ -106,12 +106,12 @@ func (p *parts) addSource(loaded project.Loaded) (id string, err error) {
 	return id, nil
 }
 
-func (p *parts) addService(s project.Service) (id string, err error) {
+func (p *definitions) addService(s project.Service) (id string, err error) {
 	plain, _ := json.Marshal(s) // it was JSON before
 	return p.add("service "+s.Name+" with the names of its files", plain)
 }
 
-// fitsInStore reports whether a service can have its files in its part, where every release finds them.
+// fitsInStore reports whether a service can have its files in its definition, where every release finds them.
 func fitsInStore(s project.Service) bool {
 	const maxBytes = 4 << 20
 	size := 0
@@ -122,11 +122,11 @@ func fitsInStore(s project.Service) bool {
 		return false
 	}
 	plain, _ := json.Marshal(s) // it was JSON before
-	return len(project.Pack(plain)) <= project.MaxPart
+	return len(project.Pack(plain)) <= project.MaxDefinitionBytes
 }
 
 // seal takes the values out of a project.
-func (p *parts) seal(loaded project.Loaded) (m project.Manifest, err error) {
+func (p *definitions) seal(loaded project.Loaded) (m project.Manifest, err error) {
 	m.Compose, p.blobs = project.Format, map[string]blobstore.Blob{}
 	p.builder = loaded.Builder
 	m.Source, err = p.addSource(loaded)
@@ -152,8 +152,8 @@ func (p *parts) seal(loaded project.Loaded) (m project.Manifest, err error) {
 	return m, nil
 }
 
-// entryFor adds the part of a service.
-func (p *parts) entryFor(s project.Service, placement project.Placement) (e project.Entry, err error) {
+// entryFor adds the definition of a service.
+func (p *definitions) entryFor(s project.Service, placement project.Placement) (e project.Entry, err error) {
 	s = s.WithPasswordID(p.hash)
 	if s.Archive == nil && !fitsInStore(s) {
 		var blob []byte
@@ -161,7 +161,7 @@ func (p *parts) entryFor(s project.Service, placement project.Placement) (e proj
 		p.blobs[s.Archive.Digest] = blobstore.Blob{Size: s.Archive.Size, Content: bytes.NewReader(blob)}
 	}
 	e = project.Entry{Placement: placement, Private: len(s.Hidden) > 0, Blobs: BlobsOf(s)}
-	e.Part, err = p.addService(s)
+	e.DefinitionID, err = p.addService(s)
 	return e, err
 }
 
@@ -178,29 +178,29 @@ func BlobsOf(s project.Service) (digests []string) {
 	return digests
 }
 
-func (p *parts) read(ctx context.Context, id string) ([]byte, error) {
+func (p *definitions) read(ctx context.Context, id string) ([]byte, error) {
 	if packed := p.fresh[id]; packed != nil {
 		return packed, nil
 	}
-	packed, err := p.store.get(ctx, keys.Part(p.group, id))
+	packed, err := p.store.get(ctx, keys.Definition(p.group, id))
 	if err == nil && packed == nil {
 		err = fmt.Errorf("the store lacks a part of %s; deploy it from its Compose file again", p.group)
 	}
 	return packed, err
 }
 
-// fetch reads some parts together, so that read needs no request.
-func (p *parts) fetch(ctx context.Context, ids []string) error {
+// fetch reads some definitions together, so that read needs no request.
+func (p *definitions) fetch(ctx context.Context, ids []string) error {
 	var wanted []string
 	for _, id := range ids {
 		if p.fresh[id] == nil {
-			wanted = append(wanted, keys.Part(p.group, id))
+			wanted = append(wanted, keys.Definition(p.group, id))
 		}
 	}
 	return p.store.getEach(ctx, wanted...)
 }
 
-func (p *parts) service(ctx context.Context, id string) (project.Service, error) {
+func (p *definitions) service(ctx context.Context, id string) (project.Service, error) {
 	packed, err := p.read(ctx, id)
 	if err != nil {
 		return project.Service{}, err
@@ -209,10 +209,10 @@ func (p *parts) service(ctx context.Context, id string) (project.Service, error)
 }
 
 // services returns the services of a manifest, in its order, with the backups that they inherit.
-func (p *parts) services(ctx context.Context, m project.Manifest) ([]project.Service, error) {
+func (p *definitions) services(ctx context.Context, m project.Manifest) ([]project.Service, error) {
 	var ids []string
 	for _, e := range m.Services {
-		ids = append(ids, e.Part)
+		ids = append(ids, e.DefinitionID)
 	}
 	if err := p.fetch(ctx, ids); err != nil {
 		return nil, err
@@ -245,30 +245,30 @@ func (c *Catalog) servicesOf(ctx context.Context, group string, text []byte) ([]
 	if err != nil {
 		return nil, err
 	}
-	return c.parts(group).services(ctx, m)
+	return c.definitions(group).services(ctx, m)
 }
 
 // ServicesAt returns none if they cannot be read, so that a new revision can repair that.
 func (c *Catalog) ServicesAt(ctx context.Context, group string, r rollout.Revision) []project.Service {
 	m, _ := c.Manifest(ctx, group, r)
-	services, _ := c.parts(group).services(ctx, m)
+	services, _ := c.definitions(group).services(ctx, m)
 	return services
 }
 
-// Service returns the definition that is a part of a group.
-func (c *Catalog) Service(ctx context.Context, group, part string) (project.Service, error) {
-	return c.parts(group).service(ctx, part)
+// Service returns the definition that a group has under an ID.
+func (c *Catalog) Service(ctx context.Context, group, definitionID string) (project.Service, error) {
+	return c.definitions(group).service(ctx, definitionID)
 }
 
-// HasPart reports whether the store still has a part of a group.
-func (c *Catalog) HasPart(ctx context.Context, group, part string) bool {
-	_, err := c.parts(group).read(ctx, part)
+// HasDefinition reports whether the store still has a definition of a group.
+func (c *Catalog) HasDefinition(ctx context.Context, group, definitionID string) bool {
+	_, err := c.definitions(group).read(ctx, definitionID)
 	return err == nil
 }
 
 // AddService returns the entry for a definition that is to be stored with the group's next revision.
 func (c *Catalog) AddService(ctx context.Context, group string, s project.Service, placement project.Placement) (project.Entry, error) {
-	p := c.parts(group)
+	p := c.definitions(group)
 	if err := p.loadSalt(ctx); err != nil {
 		return project.Entry{}, err
 	}

@@ -1,6 +1,6 @@
 //go:build !client
 
-package depot
+package blobserver
 
 import (
 	"context"
@@ -17,7 +17,7 @@ import (
 )
 
 // serveBackups gives a node the repository and the password of one application, and never the cluster's own password.
-func (d *Depot) serveBackups(w http.ResponseWriter, r *http.Request, group string) {
+func (d *Server) serveBackups(w http.ResponseWriter, r *http.Request, group string) {
 	if err := d.keepsData(r.Context(), r.TLS.PeerCertificates, group); err != nil {
 		d.Log.WithError(err).WithFields(logrus.Fields{"from": r.RemoteAddr, "group": group}).Warn("refused a request for the credentials of backups")
 		http.Error(w, err.Error(), http.StatusForbidden)
@@ -37,7 +37,7 @@ func (d *Depot) serveBackups(w http.ResponseWriter, r *http.Request, group strin
 
 // keepsData returns nil if the client is a node to which one of the group's services is tied, or the only node that runs
 // any. It must match by labels that an operator has granted.
-func (d *Depot) keepsData(ctx context.Context, chain []*x509.Certificate, group string) error {
+func (d *Server) keepsData(ctx context.Context, chain []*x509.Certificate, group string) error {
 	n, err := d.member(ctx, chain)
 	if err != nil {
 		return err
@@ -52,6 +52,6 @@ func (d *Depot) keepsData(ctx context.Context, chain []*x509.Certificate, group 
 	}
 	return d.runs(ctx, n, group, func(e *project.Entry) bool {
 		e.Private = true
-		return e.Home.Node == n.Name || isSole
+		return e.DataNode.Node == n.Name || isSole
 	})
 }

@@ -1,4 +1,4 @@
-package depot
+package blobserver
 
 import (
 	"encoding/json"
@@ -22,15 +22,15 @@ const (
 )
 
 // deploy gives the cluster a destination for backups, and rolls out the group shop with one service.
-func (f depotFleet) deploy(selector string, service project.Placement) {
+func (f serverFleet) deploy(selector string, service project.Placement) {
 	f.put(layout.BackupsAccess, `{"repository":"s3:host/bucket","password":"`+clusterPassword+`"}`)
-	revision := f.revision(1, selector, project.Entry{Part: partID(1), Placement: service})
+	revision := f.revision(1, selector, project.Entry{DefinitionID: definitionID(1), Placement: service})
 	f.put(keys.Specs+"shop", records.Encode(rollout.Group{Revisions: []rollout.Revision{revision}}))
 	f.put(keys.Rollouts+"shop", records.Encode(rollout.Rollout{Target: revision}))
 }
 
 func TestANodeGetsOnlyThePasswordOfItsApplication(t *testing.T) {
-	f := newDepotFleet(t)
+	f := newServerFleet(t)
 	f.put(layout.Nodes+"n1", `{"name":"n1","id":"`+callertest.ID+`"}`)
 	f.deploy("", project.Placement{Name: "db"})
 	response := f.ask(f.as(layout.Node), http.MethodGet, backupsOfShop, "")
@@ -48,11 +48,11 @@ func TestANodeGetsOnlyThePasswordOfItsApplication(t *testing.T) {
 }
 
 func TestWhichNodesGetThePasswordOfAnApplication(t *testing.T) {
-	f := newDepotFleet(t)
+	f := newServerFleet(t)
 	const labeled, granted = `,"labels":{"db":""}`, `,"labels":{"db":""},"granted":{"db":""}`
 	for name, c := range map[string]struct {
 		asker, other string // the ends of their records
-		home         string
+		dataNode     string
 		want         int
 	}{
 		"it has the data":                {granted, granted, "n1", http.StatusOK},
@@ -65,7 +65,7 @@ func TestWhichNodesGetThePasswordOfAnApplication(t *testing.T) {
 	} {
 		f.put(layout.Nodes+"n1", `{"name":"n1","machineID":"n1","id":"`+callertest.ID+`"`+c.asker+"}")
 		f.put(layout.Nodes+"n2", `{"name":"n2","machineID":"n2","id":"2"`+c.other+"}")
-		f.deploy("db", project.Placement{Name: "db", Home: project.Home{Node: c.home, Machine: c.home}})
+		f.deploy("db", project.Placement{Name: "db", DataNode: project.DataNode{Node: c.dataNode, Machine: c.dataNode}})
 		response := f.ask(f.as(layout.Node), http.MethodGet, backupsOfShop, "")
 		require.Equal(t, c.want, response.Code, "%s: %s", name, response.Body)
 		if c.want != http.StatusOK {
@@ -74,8 +74,8 @@ func TestWhichNodesGetThePasswordOfAnApplication(t *testing.T) {
 	}
 }
 
-func TestTheHomeInARevisionGetsThePassword(t *testing.T) {
-	f := newDepotFleet(t)
+func TestTheDataNodeInARevisionGetsThePassword(t *testing.T) {
+	f := newServerFleet(t)
 	f.put(layout.Nodes+"n1", `{"name":"n1","machineID":"n1","id":"`+callertest.ID+`"}`)
 	f.put(layout.Nodes+"n2", `{"name":"n2","machineID":"n2","id":"2"}`)
 	f.deploy("", project.Placement{Name: "db"})
@@ -85,7 +85,7 @@ func TestTheHomeInARevisionGetsThePassword(t *testing.T) {
 		f.put(keys.Rollouts+"shop", records.Encode(rollout.Rollout{Target: revision}))
 		return f.ask(f.as(layout.Node), http.MethodGet, backupsOfShop, "").Code
 	}
-	revision.Services[0].Home = project.Home{Node: "n1", Machine: "n1"} // which the document lacks
+	revision.Services[0].DataNode = project.DataNode{Node: "n1", Machine: "n1"} // which the document lacks
 	require.Equal(t, http.StatusOK, ask())
 	revision.Services = nil // as the nodectl of release 0.3.0 leaves it
 	require.Equal(t, http.StatusForbidden, ask())

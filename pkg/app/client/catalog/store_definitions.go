@@ -13,28 +13,28 @@ import (
 	"github.com/corebox-os/corebox/pkg/model/project"
 )
 
-// This file writes the parts of a new revision, and deletes the parts that no revision uses any more.
+// This file writes the definitions of a new revision, and deletes the definitions that no revision uses any more.
 
-// A batch is a part of a transaction.
+// A batch has some of the writes of a transaction.
 type batch struct {
 	conditions []clientv3.Cmp
 	writes     []clientv3.Op
 	size       int
 }
 
-// storeParts writes what Read has made, BEFORE the revision that refers to it. One transaction may not hold it all. If it is
+// storeDefinitions writes what Read has made, BEFORE the revision that refers to it. One transaction may not hold it all. If it is
 // little, it is returned instead, for the transaction of the revision.
-// It fails with ErrStale if the group has got another salt than the parts' IDs were made with.
-func (w Writer) storeParts(ctx context.Context, c *Catalog, d Draft) (rest batch, err error) {
+// It fails with ErrStale if the group has got another salt than the definitions' IDs were made with.
+func (w Writer) storeDefinitions(ctx context.Context, c *Catalog, d Draft) (rest batch, err error) {
 	const fewWrites, fewBytes = 40, 128 << 10
-	p := c.parts(d.Group)
+	p := c.definitions(d.Group)
 	if !project.IsManifest(d.Text) || len(p.fresh) == 0 {
 		return rest, nil
 	}
 	if err := w.uploadImages(ctx, c, d); err != nil {
 		return rest, err
 	}
-	saltKey := keys.Part(d.Group, saltID)
+	saltKey := keys.Definition(d.Group, saltID)
 	if c.store.values[saltKey] == nil {
 		_, err := keys.Commit(ctx, w.Store, []clientv3.Cmp{keys.Unchanged(saltKey, 0)}, clientv3.OpPut(saltKey, string(p.salt)))
 		if err != nil {
@@ -42,7 +42,7 @@ func (w Writer) storeParts(ctx context.Context, c *Catalog, d Draft) (rest batch
 		}
 	}
 	hasSalt := []clientv3.Cmp{clientv3.Compare(clientv3.Value(saltKey), "=", string(p.salt))}
-	batches := p.batches(c.lastingParts(ctx, d.Group))
+	batches := p.batches(c.lastingDefinitions(ctx, d.Group))
 	if first := batches[0]; len(batches) == 1 && len(first.writes) <= fewWrites && first.size <= fewBytes {
 		first.conditions = hasSalt
 		return first, nil
@@ -59,49 +59,49 @@ func (w Writer) storeParts(ctx context.Context, c *Catalog, d Draft) (rest batch
 	return rest, nil
 }
 
-// lastingParts returns the IDs of the parts that need no write: the store has them, and the latest revision keeps
-// sweepParts from them.
-func (c *Catalog) lastingParts(ctx context.Context, group string) []string {
+// lastingDefinitions returns the IDs of the definitions that need no write: the store has them, and the latest revision keeps
+// sweepDefinitions from them.
+func (c *Catalog) lastingDefinitions(ctx context.Context, group string) []string {
 	m, _ := c.Manifest(ctx, group, c.Groups[group].Latest()) // without it, all are written
 	ids := []string{m.Source}
 	for _, e := range m.Services {
-		ids = append(ids, e.Part)
+		ids = append(ids, e.DefinitionID)
 	}
-	return slices.DeleteFunc(ids, func(id string) bool { return !c.store.listed[keys.Part(group, id)] })
+	return slices.DeleteFunc(ids, func(id string) bool { return !c.store.listed[keys.Definition(group, id)] })
 }
 
-// batches divides the writes of the fresh parts, so that none is larger than the largest part may be.
-func (p *parts) batches(except []string) (all []batch) {
+// batches divides the writes of the fresh definitions, so that none is larger than the largest definition may be.
+func (p *definitions) batches(except []string) (all []batch) {
 	var b batch
 	for id, packed := range p.fresh {
 		if slices.Contains(except, id) {
 			continue
 		}
-		if b.size+len(packed) > project.MaxPart || len(b.writes) == maxOps {
+		if b.size+len(packed) > project.MaxDefinitionBytes || len(b.writes) == maxOps {
 			all = append(all, b)
 			b = batch{}
 		}
-		b.writes = append(b.writes, clientv3.OpPut(keys.Part(p.group, id), string(packed)))
+		b.writes = append(b.writes, clientv3.OpPut(keys.Definition(p.group, id), string(packed)))
 		b.size += len(packed)
 	}
 	return append(all, b)
 }
 
-// sweepParts deletes the stored parts that no revision uses. A part that has been written again since they were
+// sweepDefinitions deletes the stored definitions that no revision uses. A definition that has been written again since they were
 // listed may belong to another operator's Set.
-func (w Writer) sweepParts(ctx context.Context, c *Catalog, name string, kept []rollout.Revision, stored []*mvccpb.KeyValue) error {
+func (w Writer) sweepDefinitions(ctx context.Context, c *Catalog, name string, kept []rollout.Revision, stored []*mvccpb.KeyValue) error {
 	if len(stored) == 0 {
 		return nil
 	}
-	used := []string{keys.Part(name, saltID)}
+	used := []string{keys.Definition(name, saltID)}
 	for _, r := range kept {
 		m, err := c.Manifest(ctx, name, r)
 		if err != nil {
 			return err
 		}
-		used = append(used, keys.Part(name, m.Source))
+		used = append(used, keys.Definition(name, m.Source))
 		for _, e := range m.Services {
-			used = append(used, keys.Part(name, e.Part))
+			used = append(used, keys.Definition(name, e.DefinitionID))
 		}
 	}
 	unused := slices.DeleteFunc(stored, func(kv *mvccpb.KeyValue) bool { return slices.Contains(used, string(kv.Key)) })

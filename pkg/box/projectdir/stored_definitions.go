@@ -13,16 +13,16 @@ import (
 	"github.com/corebox-os/corebox/pkg/model/project"
 )
 
-// contentsSuffix ends the name of the file that has the extracted Archive of a part.
+// contentsSuffix ends the name of the file that has the extracted Archive of a definition.
 const contentsSuffix = ".files"
 
-// While a service keeps a later image than its part has, PartPath has a stand-in with that image, and the part itself is
+// While a service keeps a later image than its definition has, DefinitionPath has a stand-in with that image, and the definition itself is
 // in originalsDir. Releases up to 0.8.0 have left stand-ins for other reasons too.
 // See docs/adr/0151-stand-ins-for-kept-images.md.
 const originalsDir = "originals"
 
-// Part is Service for a caller that does not need the contents of the files.
-func (l Local) Part(id string) (project.Service, error) {
+// Definition is like Service, for a caller that does not need the contents of the files.
+func (l Local) Definition(id string) (project.Service, error) {
 	packed, err := l.original(id)
 	if err != nil {
 		return project.Service{}, err
@@ -32,7 +32,7 @@ func (l Local) Part(id string) (project.Service, error) {
 
 // original reads the two files in the opposite order of their writing, so it never returns a stand-in.
 func (l Local) original(id string) ([]byte, error) {
-	packed, err := os.ReadFile(l.PartPath(id))
+	packed, err := os.ReadFile(l.DefinitionPath(id))
 	if err != nil {
 		return nil, err
 	}
@@ -43,18 +43,18 @@ func (l Local) original(id string) ([]byte, error) {
 	return original, err
 }
 
-// StandIn returns a service with the images that the node runs for a part, maybe without its files.
+// StandIn returns a service with the images that the node runs for a definition, maybe without its files.
 func (l Local) StandIn(id string) (project.Service, error) {
-	packed, err := os.ReadFile(l.PartPath(id))
+	packed, err := os.ReadFile(l.DefinitionPath(id))
 	if err != nil {
 		return project.Service{}, err
 	}
 	return project.ParseService(packed)
 }
 
-// StorePart takes the contents of the part's Archive, if it has one.
-func (l Local) StorePart(id string, packed, contents []byte) error {
-	if err := os.MkdirAll(l.PartPath(""), 0o700); err != nil {
+// StoreDefinition takes the contents of the definition's Archive, if it has one.
+func (l Local) StoreDefinition(id string, packed, contents []byte) error {
+	if err := os.MkdirAll(l.DefinitionPath(""), 0o700); err != nil {
 		return err
 	}
 	if contents != nil {
@@ -62,7 +62,7 @@ func (l Local) StorePart(id string, packed, contents []byte) error {
 			return err
 		}
 	}
-	if err := atomicfile.Write(l.PartPath(id), packed, 0o600); err != nil {
+	if err := atomicfile.Write(l.DefinitionPath(id), packed, 0o600); err != nil {
 		return err
 	}
 	if err := os.RemoveAll(l.Path(originalsDir, id)); err != nil { // the original may be what is damaged
@@ -76,7 +76,7 @@ func (l Local) StorePart(id string, packed, contents []byte) error {
 	return nil
 }
 
-// SetStandIn takes nil for a part that needs none. It writes nothing if nothing changes.
+// SetStandIn takes nil for a definition that needs none. It writes nothing if nothing changes.
 func (l Local) SetStandIn(id string, s *project.Service) error {
 	original, err := l.original(id)
 	if err != nil {
@@ -87,13 +87,13 @@ func (l Local) SetStandIn(id string, s *project.Service) error {
 		plain, _ := json.Marshal(s) // it was JSON before
 		next = project.Pack(plain)
 	}
-	if now, err := os.ReadFile(l.PartPath(id)); err != nil || bytes.Equal(now, next) {
+	if now, err := os.ReadFile(l.DefinitionPath(id)); err != nil || bytes.Equal(now, next) {
 		return err
 	}
 	if err := l.storeOriginal(id, original); err != nil {
 		return err
 	}
-	return atomicfile.Write(l.PartPath(id), next, 0o600)
+	return atomicfile.Write(l.DefinitionPath(id), next, 0o600)
 }
 
 func (l Local) storeOriginal(name string, content []byte) error {
@@ -106,8 +106,8 @@ func (l Local) storeOriginal(name string, content []byte) error {
 	return atomicfile.Write(l.Path(originalsDir, name), content, 0o600)
 }
 
-// deletePartsBut deletes a stand-in BEFORE its original.
-func (l Local) deletePartsBut(used []string) error {
+// deleteDefinitionsBut deletes a stand-in BEFORE its original.
+func (l Local) deleteDefinitionsBut(used []string) error {
 	for _, dir := range []string{"parts", originalsDir} {
 		entries, _ := os.ReadDir(l.Path(dir)) // there may be none
 		for _, entry := range entries {

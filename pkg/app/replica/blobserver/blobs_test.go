@@ -1,4 +1,4 @@
-package depot
+package blobserver
 
 import (
 	"os"
@@ -16,7 +16,7 @@ import (
 
 func TestAnUnreadableProjectKeepsItsImagesAndHoldsUpNoOther(t *testing.T) {
 	f, blob := newFleet(t), strings.Repeat("a", 64)
-	d := &Depot{Root: local.Root(t.TempDir()), Store: f.store}
+	d := &Server{Root: local.Root(t.TempDir()), Store: f.store}
 	f.put(keys.Document("shop", "v1"), string(project.Manifest{Compose: project.Format, Services: []project.Entry{{Blobs: []string{blob}}}}.Encode()))
 	f.put(keys.Document("later", "v1"), `{"compose":99}`)
 	require.NoError(f, os.MkdirAll(filepath.Dir(d.blobs().File("later", blob)), 0o700))

@@ -1,6 +1,6 @@
 //go:build !client
 
-package depot
+package blobserver
 
 import (
 	"context"
@@ -42,7 +42,7 @@ type searcher struct {
 }
 
 // serveImage takes KEY or KEY/DIGEST.
-func (d *Depot) serveImage(w http.ResponseWriter, r *http.Request, group, path string) {
+func (d *Server) serveImage(w http.ResponseWriter, r *http.Request, group, path string) {
 	key, digest, isBlob := strings.Cut(path, "/")
 	searches := r.Method == http.MethodPost && !isBlob
 	if !records.IsHex(key, 64) || r.Method != http.MethodGet && !searches {
@@ -76,7 +76,7 @@ func (d *Depot) serveImage(w http.ResponseWriter, r *http.Request, group, path s
 }
 
 // mayPull returns nil if the client is a node that runs a service with an image, or that a claim expects to.
-func (d *Depot) mayPull(ctx context.Context, chain []*x509.Certificate, group, key string) error {
+func (d *Server) mayPull(ctx context.Context, chain []*x509.Certificate, group, key string) error {
 	n, err := d.member(ctx, chain)
 	if err != nil {
 		return err
@@ -85,14 +85,14 @@ func (d *Depot) mayPull(ctx context.Context, chain []*x509.Certificate, group, k
 		return nil
 	}
 	return d.runs(ctx, n, group, func(e *project.Entry) bool {
-		s := d.service(ctx, group, e.Part)
+		s := d.service(ctx, group, e.DefinitionID)
 		e.Private = e.Private || s.RegistryAuth != "" // its login is a secret, which a node cannot earn by labels of its own
 		return slices.ContainsFunc(s.Images, func(i project.Image) bool { return savedcluster.ImageKey(group, i) == key })
 	})
 }
 
 // findImage gets a copy from a node that runs the image or, failing that, from the backups.
-func (d *Depot) findImage(ctx context.Context, group, key string) error {
+func (d *Server) findImage(ctx context.Context, group, key string) error {
 	uncopied := d.copyImage(ctx, group, key)
 	if _, isThere := d.blobs().Image(group, key); isThere {
 		return nil
@@ -106,7 +106,7 @@ func (d *Depot) findImage(ctx context.Context, group, key string) error {
 
 // copyImage takes an image from a node of the group's last good revision. It is no failure if none has it.
 // The node of a trial is not asked: it has not been shown that the group may pull that image.
-func (d *Depot) copyImage(ctx context.Context, group, key string) error {
+func (d *Server) copyImage(ctx context.Context, group, key string) error {
 	cache, err := records.Load(ctx, d.Store, false)
 	if err != nil {
 		return err
@@ -118,7 +118,7 @@ func (d *Depot) copyImage(ctx context.Context, group, key string) error {
 	}
 	var services []project.Service
 	for _, e := range m.Services {
-		services = append(services, d.service(ctx, group, e.Part))
+		services = append(services, d.service(ctx, group, e.DefinitionID))
 	}
 	images := savedcluster.PulledImages(services...)
 	at := slices.IndexFunc(images, func(i project.Image) bool { return savedcluster.ImageKey(group, i) == key })
@@ -134,15 +134,15 @@ func (d *Depot) copyImage(ctx context.Context, group, key string) error {
 	return d.blobs().CopyImage(ctx, group, image, engine)
 }
 
-// service returns the zero value, which has no image, for a part that cannot be read.
-func (d *Depot) service(ctx context.Context, group, part string) project.Service {
-	packed, _ := keys.Get(ctx, d.Store, keys.Part(group, part))
+// service returns the zero value, which has no image, for a definition that cannot be read.
+func (d *Server) service(ctx context.Context, group, definitionID string) project.Service {
+	packed, _ := keys.Get(ctx, d.Store, keys.Definition(group, definitionID))
 	s, _ := project.ParseService(packed)
 	return s
 }
 
 // loadImage puts the copy of an image into the blob store if the cluster's backups have one.
-func (d *Depot) loadImage(ctx context.Context, group, key string) error {
+func (d *Server) loadImage(ctx context.Context, group, key string) error {
 	value, err := keys.Get(ctx, d.Store, layout.BackupsAccess)
 	var setting project.ClusterBackup
 	if err != nil || json.Unmarshal(value, &setting) != nil { // the cluster has no destination

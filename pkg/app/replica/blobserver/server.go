@@ -1,9 +1,9 @@
 //go:build !client
 
-// Package depot is the blob store of a replica. It serves the definitions and built images of services to the nodes that run
-// them, and writes groups for deployers. Package project defines the terms part and earn.
+// Package blobserver serves a replica's blob store. It gives the definitions and built images of services to the nodes that run
+// them, and writes groups for deployers.
 // It runs in a replica's noded, where package agent mounts it on the join port.
-package depot
+package blobserver
 
 import (
 	"context"
@@ -35,9 +35,9 @@ import (
 	"github.com/corebox-os/corebox/pkg/model/project"
 )
 
-// A Depot runs on each replica. It gives the parts of Compose projects to the nodes that run them,
+// A Server runs on each replica. It gives the definitions of Compose projects to the nodes that run them,
 // and keeps the images that no registry has.
-type Depot struct {
+type Server struct {
 	Root  local.Root
 	Store *clientv3.Client // with the role operator
 	Trust func() registry.Trust
@@ -49,18 +49,18 @@ type Depot struct {
 	searcher  searcher
 }
 
-func (d *Depot) ServeHTTP(w http.ResponseWriter, r *http.Request) {
+func (d *Server) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	if r.URL.Path == blobstore.Path+gateway.Path {
 		d.serveTxn(w, r)
 		return
 	}
 	group, rest, _ := strings.Cut(strings.TrimPrefix(r.URL.Path, blobstore.Path), "/")
 	kind, id, _ := strings.Cut(rest, "/")
-	isPart, isBlob := kind == blobstore.Parts && records.IsHex(id, 32), kind == blobstore.Blobs && records.IsHex(id, 64)
+	isDefinition, isBlob := kind == blobstore.Definitions && records.IsHex(id, 32), kind == blobstore.Blobs && records.IsHex(id, 64)
 	reads := r.Method == http.MethodGet || r.Method == http.MethodHead
 	uploads := isBlob && r.Method == http.MethodPut
 	gathers := rest == blobstore.Blobs && r.Method == http.MethodPost
-	isKnown := (isPart || isBlob) && reads || uploads || gathers
+	isKnown := (isDefinition || isBlob) && reads || uploads || gathers
 	switch {
 	case registry.CheckName(group) == nil && rest == blobstore.Backups && reads:
 		d.serveBackups(w, r, group)
@@ -85,8 +85,8 @@ func (d *Depot) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		return
 	}
 	switch {
-	case isPart:
-		d.servePart(w, r, group, id)
+	case isDefinition:
+		d.serveDefinition(w, r, group, id)
 	case gathers:
 		d.serveGather(w, r, group)
 	default:
@@ -94,9 +94,9 @@ func (d *Depot) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	}
 }
 
-// mayRun returns nil if the client is a node that runs a service with this part or blob, in the
+// mayRun returns nil if the client is a node that runs a service with this definition or blob, in the
 // revision that is rolled out or in the last good revision.
-func (d *Depot) mayRun(ctx context.Context, chain []*x509.Certificate, group, id string) error {
+func (d *Server) mayRun(ctx context.Context, chain []*x509.Certificate, group, id string) error {
 	n, err := d.member(ctx, chain)
 	if err != nil {
 		return err
@@ -104,11 +104,11 @@ func (d *Depot) mayRun(ctx context.Context, chain []*x509.Certificate, group, id
 	if isExpected(ctx, d.Store, group, n.Name, id) {
 		return nil
 	}
-	return d.runs(ctx, n, group, func(e *project.Entry) bool { return e.Part == id || slices.Contains(e.Blobs, id) })
+	return d.runs(ctx, n, group, func(e *project.Entry) bool { return e.DefinitionID == id || slices.Contains(e.Blobs, id) })
 }
 
 // member returns the node that has a certificate.
-func (d *Depot) member(ctx context.Context, chain []*x509.Certificate) (n registry.Node, err error) {
+func (d *Server) member(ctx context.Context, chain []*x509.Certificate) (n registry.Node, err error) {
 	if err := caller.Verify(chain, layout.Node, d.Trust(), time.Now()); err != nil {
 		return n, err
 	}
@@ -123,7 +123,7 @@ func (d *Depot) member(ctx context.Context, chain []*x509.Certificate) (n regist
 }
 
 // runs returns nil if a node is entitled to one of the services that selects chooses. selects may also mark a service as private.
-func (d *Depot) runs(ctx context.Context, n registry.Node, group string, selects func(*project.Entry) bool) error {
+func (d *Server) runs(ctx context.Context, n registry.Node, group string, selects func(*project.Entry) bool) error {
 	var state rollout.Rollout
 	if err := keys.GetJSON(ctx, d.Store, keys.Rollouts+group, &state); err != nil {
 		return err
@@ -139,8 +139,8 @@ func (d *Depot) runs(ctx context.Context, n registry.Node, group string, selects
 			return err
 		}
 		for i, e := range m.Services {
-			if i < len(r.Services) { // which has the homes that the coordinator has added
-				e.Home = r.Services[i].Home
+			if i < len(r.Services) { // which has the data nodes that the coordinator has added
+				e.DataNode = r.Services[i].DataNode
 			}
 			if !selects(&e) || !e.Matches(n.Labels) {
 				continue
@@ -155,7 +155,7 @@ func (d *Depot) runs(ctx context.Context, n registry.Node, group string, selects
 }
 
 // manifest returns the zero value for a document that is none.
-func (d *Depot) manifest(ctx context.Context, group, digest string) (project.Manifest, error) {
+func (d *Server) manifest(ctx context.Context, group, digest string) (project.Manifest, error) {
 	text, err := keys.Get(ctx, d.Store, keys.Document(group, digest))
 	if err != nil || !project.IsManifest(text) {
 		return project.Manifest{}, err
@@ -163,8 +163,8 @@ func (d *Depot) manifest(ctx context.Context, group, digest string) (project.Man
 	return project.ParseManifest(text)
 }
 
-func (d *Depot) servePart(w http.ResponseWriter, r *http.Request, group, id string) {
-	packed, err := keys.Get(r.Context(), d.Store, keys.Part(group, id))
+func (d *Server) serveDefinition(w http.ResponseWriter, r *http.Request, group, id string) {
+	packed, err := keys.Get(r.Context(), d.Store, keys.Definition(group, id))
 	switch {
 	case err != nil:
 		http.Error(w, err.Error(), http.StatusServiceUnavailable)
@@ -176,7 +176,7 @@ func (d *Depot) servePart(w http.ResponseWriter, r *http.Request, group, id stri
 }
 
 // mayWrite returns nil if the client may set the group.
-func (d *Depot) mayWrite(chain []*x509.Certificate, group string) error {
+func (d *Server) mayWrite(chain []*x509.Certificate, group string) error {
 	groups := gateway.GroupsOf(chain[0])
 	switch {
 	case groups == nil:
@@ -187,7 +187,7 @@ func (d *Depot) mayWrite(chain []*x509.Certificate, group string) error {
 	return caller.Verify(chain, layout.Deployer, d.Trust(), time.Now())
 }
 
-func (d *Depot) serveTxn(w http.ResponseWriter, r *http.Request) {
+func (d *Server) serveTxn(w http.ResponseWriter, r *http.Request) {
 	chain := r.TLS.PeerCertificates
 	if err := caller.Verify(chain, layout.Deployer, d.Trust(), time.Now()); err != nil {
 		http.Error(w, err.Error(), http.StatusForbidden)

@@ -1,4 +1,4 @@
-package depot
+package blobserver
 
 import (
 	"crypto/tls"
@@ -31,32 +31,32 @@ import (
 	"github.com/corebox-os/corebox/pkg/model/project"
 )
 
-// A depotFleet has a Depot, and no running nodes.
-type depotFleet struct {
+// A serverFleet has a Server, and no running nodes.
+type serverFleet struct {
 	*fleet
-	depot   *Depot
+	server  *Server
 	callers *callertest.Cluster
 }
 
-func newDepotFleet(t *testing.T) depotFleet {
-	f := depotFleet{fleet: newFleet(t), callers: callertest.New(t)}
-	f.depot = &Depot{Root: local.Root(t.TempDir()), Store: f.store, Log: storetest.Quiet(), Trust: func() registry.Trust { return f.callers.Trust }}
+func newServerFleet(t *testing.T) serverFleet {
+	f := serverFleet{fleet: newFleet(t), callers: callertest.New(t)}
+	f.server = &Server{Root: local.Root(t.TempDir()), Store: f.store, Log: storetest.Quiet(), Trust: func() registry.Trust { return f.callers.Trust }}
 	return f
 }
 
-func (f depotFleet) ask(chain []*x509.Certificate, method, path, body string) *httptest.ResponseRecorder {
+func (f serverFleet) ask(chain []*x509.Certificate, method, path, body string) *httptest.ResponseRecorder {
 	request, response := httptest.NewRequest(method, blobstore.Path+path, strings.NewReader(body)), httptest.NewRecorder()
 	request.TLS = &tls.ConnectionState{PeerCertificates: chain}
-	f.depot.ServeHTTP(response, request)
+	f.server.ServeHTTP(response, request)
 	return response
 }
 
-func (f depotFleet) as(role layout.Role) []*x509.Certificate {
+func (f serverFleet) as(role layout.Role) []*x509.Certificate {
 	return f.callers.Chain(f.callers.Issue(callertest.Name, callertest.ID, role))
 }
 
 // deployer returns a certificate for the group shop, whose CA the cluster may trust.
-func (f depotFleet) deployer(id string, trusted bool) []*x509.Certificate {
+func (f serverFleet) deployer(id string, trusted bool) []*x509.Certificate {
 	ca, err := pki.NewCA(nil)
 	require.NoError(f, err)
 	text, err := ca.IssuePair(pki.Subject{Name: "ci", Role: layout.Deployer, ID: id, Groups: "shop"}, time.Now(), time.Hour)
@@ -67,35 +67,35 @@ func (f depotFleet) deployer(id string, trusted bool) []*x509.Certificate {
 	return pki.Certificates(text)
 }
 
-func (f depotFleet) selector(text string) rollout.Selector {
+func (f serverFleet) selector(text string) rollout.Selector {
 	s, err := rollout.ParseSelector(text)
 	require.NoError(f, err)
 	return s
 }
 
-// revision stores the document and the parts of a revision of the group shop.
-func (f depotFleet) revision(number int, selector string, entries ...project.Entry) rollout.Revision {
+// revision stores the document and the definitions of a revision of the group shop.
+func (f serverFleet) revision(number int, selector string, entries ...project.Entry) rollout.Revision {
 	text := project.Manifest{Compose: project.Format, Services: entries}.Encode()
 	r := rollout.Revision{Number: number, Digest: records.Digest(text), Selector: f.selector(selector)}
 	f.put(keys.Document("shop", r.Digest), string(text))
 	for _, e := range entries {
 		r.Services = append(r.Services, e.Placement)
-		f.put(keys.Part("shop", e.Part), "the values")
+		f.put(keys.Definition("shop", e.DefinitionID), "the values")
 	}
 	return r
 }
 
-func partID(n int) string { return fmt.Sprintf("%032x", n) }
+func definitionID(n int) string { return fmt.Sprintf("%032x", n) }
 
-func TestWhichNodesGetAPart(t *testing.T) {
-	f := newDepotFleet(t)
+func TestWhichNodesGetADefinition(t *testing.T) {
+	f := newServerFleet(t)
 	onDB := project.Placement{Constraints: f.selector("db")}
 	f.put(keys.Rollouts+"shop", records.Encode(rollout.Rollout{
-		Stable: f.revision(1, "zone=a", project.Entry{Part: partID(0)}),
-		Target: f.revision(3, "zone", project.Entry{Part: partID(1)}, project.Entry{Part: partID(2), Placement: onDB},
-			project.Entry{Part: partID(3), Placement: onDB, Private: true}),
+		Stable: f.revision(1, "zone=a", project.Entry{DefinitionID: definitionID(0)}),
+		Target: f.revision(3, "zone", project.Entry{DefinitionID: definitionID(1)}, project.Entry{DefinitionID: definitionID(2), Placement: onDB},
+			project.Entry{DefinitionID: definitionID(3), Placement: onDB, Private: true}),
 	}))
-	f.revision(2, "zone", project.Entry{Part: partID(4)})
+	f.revision(2, "zone", project.Entry{DefinitionID: definitionID(4)})
 	const all, itsID = `"labels":{"zone":"a","db":""},`, `"id":"` + callertest.ID + `"`
 	for record, want := range map[string]string{
 		all + `"granted":{"zone":"a","db":""},` + itsID: "0123",
@@ -109,7 +109,7 @@ func TestWhichNodesGetAPart(t *testing.T) {
 		f.put(layout.Nodes+callertest.Name, `{"name":"n1",`+record+"}")
 		got, node := "", f.as(layout.Node)
 		for n := range 5 {
-			if strings.Contains(f.ask(node, http.MethodGet, "shop/"+blobstore.Parts+"/"+partID(n), "").Body.String(), "the values") {
+			if strings.Contains(f.ask(node, http.MethodGet, "shop/"+blobstore.Definitions+"/"+definitionID(n), "").Body.String(), "the values") {
 				got += fmt.Sprint(n)
 			}
 		}
@@ -119,19 +119,19 @@ func TestWhichNodesGetAPart(t *testing.T) {
 	}
 }
 
-func TestWhoMayUseADepot(t *testing.T) {
-	f := newDepotFleet(t)
+func TestWhoMayUseAServer(t *testing.T) {
+	f := newServerFleet(t)
 	const image = "the image"
-	blob, part := "shop/"+blobstore.Blobs+"/"+records.Digest([]byte(image)), "shop/"+blobstore.Parts+"/"+partID(1)
-	f.put(keys.Rollouts+"shop", records.Encode(rollout.Rollout{Target: f.revision(1, "", project.Entry{Part: partID(1), Blobs: []string{records.Digest([]byte(image))}})}))
+	blob, definition := "shop/"+blobstore.Blobs+"/"+records.Digest([]byte(image)), "shop/"+blobstore.Definitions+"/"+definitionID(1)
+	f.put(keys.Rollouts+"shop", records.Encode(rollout.Rollout{Target: f.revision(1, "", project.Entry{DefinitionID: definitionID(1), Blobs: []string{records.Digest([]byte(image))}})}))
 	f.put(layout.Nodes+callertest.Name, `{"name":"n1","id":"`+callertest.ID+`"}`)
-	require.NoError(f, blobstore.Write(f.depot.blobs().File("shop", records.Digest([]byte(image))), records.Digest([]byte(image)), strings.NewReader(image)))
+	require.NoError(f, blobstore.Write(f.server.blobs().File("shop", records.Digest([]byte(image))), records.Digest([]byte(image)), strings.NewReader(image)))
 	check := func(name string, chain []*x509.Certificate, reads, writes, relays bool) {
 		t.Helper()
 		for _, call := range []struct {
 			method, path, body string
 			allowed            bool
-		}{{http.MethodGet, part, "", reads}, {http.MethodGet, blob, "", reads}, {http.MethodPut, blob, image, writes}, {http.MethodPost, gateway.Path, "", relays}} {
+		}{{http.MethodGet, definition, "", reads}, {http.MethodGet, blob, "", reads}, {http.MethodPut, blob, image, writes}, {http.MethodPost, gateway.Path, "", relays}} {
 			response := f.ask(chain, call.method, call.path, call.body)
 			leaks := strings.Contains(response.Body.String(), "the values") || strings.Contains(response.Body.String(), image)
 			want := map[bool]int{true: http.StatusOK, false: http.StatusForbidden}[call.allowed]
@@ -152,7 +152,7 @@ func TestWhoMayUseADepot(t *testing.T) {
 	check("a deployer", f.deployer("ci", true), true, true, true)
 	check("a revoked deployer", f.deployer("stolen", true), false, false, false)
 	check("another cluster's deployer", f.deployer("ci", false), false, false, false)
-	if response := f.ask(f.deployer("ci", true), http.MethodGet, "other/"+blobstore.Parts+"/"+partID(1), ""); response.Code != http.StatusForbidden {
+	if response := f.ask(f.deployer("ci", true), http.MethodGet, "other/"+blobstore.Definitions+"/"+definitionID(1), ""); response.Code != http.StatusForbidden {
 		t.Errorf("a deployer of another group: got %d", response.Code)
 	}
 	if response := f.ask(f.as(layout.Node), http.MethodGet, "shop/"+blobstore.Blobs+"/"+records.Digest(nil), ""); response.Code != http.StatusForbidden {
@@ -160,15 +160,15 @@ func TestWhoMayUseADepot(t *testing.T) {
 	}
 }
 
-func TestADepotRefusesMalformedRequests(t *testing.T) {
-	f := newDepotFleet(t)
-	operator, blobs, parts := f.as(layout.Operator), "/"+blobstore.Blobs+"/", "/"+blobstore.Parts+"/"
+func TestAServerRefusesMalformedRequests(t *testing.T) {
+	f := newServerFleet(t)
+	operator, blobs, path := f.as(layout.Operator), "/"+blobstore.Blobs+"/", "/"+blobstore.Definitions+"/"
 	for _, call := range [][2]string{
-		{http.MethodPut, ".." + blobs + records.Digest(nil)}, {http.MethodGet, "shop" + blobs + "../" + records.Digest(nil)[3:]}, {http.MethodGet, "shop" + parts + "salt"},
-		{http.MethodGet, "shop" + blobs + partID(1)}, {http.MethodGet, "shop" + parts + records.Digest(nil)},
+		{http.MethodPut, ".." + blobs + records.Digest(nil)}, {http.MethodGet, "shop" + blobs + "../" + records.Digest(nil)[3:]}, {http.MethodGet, "shop" + path + "salt"},
+		{http.MethodGet, "shop" + blobs + definitionID(1)}, {http.MethodGet, "shop" + path + records.Digest(nil)},
 		{http.MethodGet, "shop" + blobs + strings.Repeat("z", 64)},
 		{http.MethodPost, "shop/other"}, {http.MethodGet, "shop/" + blobstore.Blobs}, {http.MethodPut, backupsOfShop}, {http.MethodGet, "../" + blobstore.Backups},
-		{http.MethodPut, "shop" + parts + partID(1)}, {http.MethodDelete, "shop" + blobs + records.Digest(nil)},
+		{http.MethodPut, "shop" + path + definitionID(1)}, {http.MethodDelete, "shop" + blobs + records.Digest(nil)},
 	} {
 		if response := f.ask(operator, call[0], call[1], "{}"); response.Code != http.StatusBadRequest {
 			t.Errorf("%s: got %d", call, response.Code)
@@ -178,16 +178,16 @@ func TestADepotRefusesMalformedRequests(t *testing.T) {
 		t.Errorf("a damaged transaction: got %d", response.Code)
 	}
 	response := f.ask(operator, http.MethodPut, "shop"+blobs+records.Digest(nil), "another image")
-	if left, err := os.ReadDir(f.depot.blobs().File("shop", "")); response.Code == http.StatusOK || len(left) > 0 {
+	if left, err := os.ReadDir(f.server.blobs().File("shop", "")); response.Code == http.StatusOK || len(left) > 0 {
 		t.Errorf("an image with another digest: got %d, and %v, %v", response.Code, left, err)
 	}
 }
 
 func TestOnlyOldUnusedImagesAreDeleted(t *testing.T) {
-	f := newDepotFleet(t)
+	f := newServerFleet(t)
 	old := time.Now().Add(-blobstore.Grace - time.Minute)
 	names := []string{"in the history", "just uploaded", "about to be used", "unused"}
-	path := func(name string) string { return f.depot.blobs().File("shop", records.Digest([]byte(name))) }
+	path := func(name string) string { return f.server.blobs().File("shop", records.Digest([]byte(name))) }
 	for _, name := range names {
 		require.NoError(f, blobstore.Write(path(name), records.Digest([]byte(name)), strings.NewReader(name)))
 		if name != "just uploaded" {
@@ -197,9 +197,9 @@ func TestOnlyOldUnusedImagesAreDeleted(t *testing.T) {
 	f.ask(f.as(layout.Operator), http.MethodHead, "shop/"+blobstore.Blobs+"/"+records.Digest([]byte("about to be used")), "")
 	earlier := f.revision(1, "", project.Entry{Blobs: []string{records.Digest([]byte("in the history"))}})
 	earlier.Services = nil // as the nodectl of release 0.3.0 leaves it
-	used, err := f.depot.usedBlobs(t.Context(), map[string]rollout.Group{"shop": {Revisions: []rollout.Revision{earlier, f.revision(2, "", project.Entry{})}}})
+	used, err := f.server.usedBlobs(t.Context(), map[string]rollout.Group{"shop": {Revisions: []rollout.Revision{earlier, f.revision(2, "", project.Entry{})}}})
 	require.NoError(f, err)
-	f.depot.blobs().Sweep(used)
+	f.server.blobs().Sweep(used)
 	for _, name := range names {
 		if _, err := os.Stat(path(name)); (err != nil) != (name == "unused") {
 			t.Errorf("%s: %v", name, err)
@@ -208,15 +208,15 @@ func TestOnlyOldUnusedImagesAreDeleted(t *testing.T) {
 }
 
 func TestOnlyAMemberGetsTheImagesOfAMove(t *testing.T) {
-	f := newDepotFleet(t)
+	f := newServerFleet(t)
 	f.put(transfer.ClaimKey("shop"), `{"blobs":{"n1":["moved"]}}`)
 	node := f.as(layout.Node)
 	f.put(layout.Nodes+"n1", `{"name":"n1","id":"`+node[0].Subject.SerialNumber+`"}`)
-	require.NoError(t, f.depot.mayRun(t.Context(), node, "shop", "moved"))
-	require.ErrorContains(t, f.depot.mayRun(t.Context(), node, "shop", "other"), "does not run that service")
+	require.NoError(t, f.server.mayRun(t.Context(), node, "shop", "moved"))
+	require.ErrorContains(t, f.server.mayRun(t.Context(), node, "shop", "other"), "does not run that service")
 
 	withoutID := f.callers.Chain(f.callers.Issue("gone", "", layout.Node))
-	require.ErrorContains(t, f.depot.mayRun(t.Context(), withoutID, "shop", "moved"), "not a member")
+	require.ErrorContains(t, f.server.mayRun(t.Context(), withoutID, "shop", "moved"), "not a member")
 }
 
 // A fleet is a real store with no running node.
@@ -233,7 +233,7 @@ func (f *fleet) put(key, value string) {
 }
 
 func TestADeployerMayUseOnlyTheSelectorInEffect(t *testing.T) {
-	f := newDepotFleet(t)
+	f := newServerFleet(t)
 	stable := rollout.Revision{Number: 1, Selector: f.selector("role=web")}
 	failed := rollout.Revision{Number: 2, Parallel: 1, Timeout: time.Minute, Author: "ci"}
 	f.put(keys.Specs+"shop", records.Encode(rollout.Group{Revisions: []rollout.Revision{stable, failed}}))

@@ -1,6 +1,6 @@
 //go:build !client
 
-package depot
+package blobserver
 
 import (
 	"context"
@@ -18,7 +18,7 @@ import (
 )
 
 // serveGather handles a blobstore.Wanted of a client that may write the group.
-func (d *Depot) serveGather(w http.ResponseWriter, r *http.Request, group string) {
+func (d *Server) serveGather(w http.ResponseWriter, r *http.Request, group string) {
 	var wanted blobstore.Wanted
 	err := json.NewDecoder(http.MaxBytesReader(w, r.Body, blobstore.MaxWanted)).Decode(&wanted)
 	if err != nil || slices.ContainsFunc(wanted.Digests, func(digest string) bool { return !records.IsHex(digest, 64) }) {
@@ -46,7 +46,7 @@ func (d *Depot) serveGather(w http.ResponseWriter, r *http.Request, group string
 
 // sources finds the nodes that a request names, and leaves out a node that it cannot find.
 // The addresses come from the cluster's records, and never from the client.
-func (d *Depot) sources(ctx context.Context, wanted blobstore.Wanted) (s blobstore.Sources, problem error) {
+func (d *Server) sources(ctx context.Context, wanted blobstore.Wanted) (s blobstore.Sources, problem error) {
 	if wanted.Replica != "" {
 		s.Replicas, problem = blobstore.ReplicasOf(d.Root, local.OperatorFile)
 	}
