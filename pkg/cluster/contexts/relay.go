@@ -19,6 +19,7 @@ import (
 	"time"
 
 	"github.com/corebox-os/corebox/pkg/base/bulk"
+	"github.com/corebox-os/corebox/pkg/base/version"
 	"github.com/corebox-os/corebox/pkg/cluster/local"
 	"github.com/corebox-os/corebox/pkg/cluster/pki"
 	"github.com/corebox-os/corebox/pkg/model/layout"
@@ -32,8 +33,6 @@ const (
 	keepalive   = 10 * time.Second
 	maxStatus   = 16 << 10
 )
-
-var errTooOld = errors.New("the node runs a release before 0.8.0: bring it to 0.8.0 first, with 'git checkout f0da0340' and 'make upgrade' in your clone")
 
 // A rejection says that the node and the credentials do not accept each other.
 type rejection struct{ error }
@@ -97,7 +96,7 @@ func (a address) explainLogin(err error) error {
 	exit, exited := errors.AsType[*exec.ExitError](err)
 	switch {
 	case exited && exit.ExitCode() == 2:
-		return fmt.Errorf("%w; %w", err, errTooOld)
+		return fmt.Errorf("%w; %w", err, version.ErrTooOld)
 	case exited && exit.ExitCode() == 255 && cmp.Or(a.User, "root") == "root" && strings.Contains(err.Error(), "Permission denied"):
 		a.User = "core"
 		return fmt.Errorf("%w; a node's default user is core, so try %s", err, a)
@@ -168,11 +167,11 @@ func upgrade(conn net.Conn) (upgraded net.Conn, status []byte, err error) {
 	case http.StatusSwitchingProtocols:
 		status = []byte(response.Header.Get("Corebox-Relay-Status"))
 		if len(status) == 0 {
-			return nil, nil, errTooOld
+			return nil, nil, version.ErrTooOld
 		}
 		return struct{ net.Conn }{conn}, status, nil // net/http must not see the TLS
 	case http.StatusNotFound:
-		return nil, nil, errTooOld
+		return nil, nil, version.ErrTooOld
 	case http.StatusForbidden:
 		return nil, nil, rejection{reasonOf(response)}
 	}

@@ -54,17 +54,17 @@ type Status struct {
 	Update   string   `json:"update,omitempty"`   // updated's state
 	Trust    int64    `json:"trust"`              // the Trust.Serial that it has installed
 
-	// Findings are what the node has found. Problems and Warnings are the same as text. Release 0.6.0 has only those.
+	// Findings are what the node has found. Problems and Warnings are the same as text.
 	Findings []finding.Finding `json:"findings,omitempty"`
 
 	Observations
 
 	// Secrets has the versions of secrets that the node was given: true if it is in use, false if
-	// the node failed to write it or to restart its users. It is nil on release 0.2.0.
+	// the node failed to write it or to restart its users.
 	Secrets map[string]bool `json:"secrets,omitzero"`
-	// Compose is how much of Compose groups the node knows: 0 on release 0.3.0, 1 on 0.4.0, and 2 since.
+	// Compose is the node's level of abilities; see project.OwnAbility.
 	Compose int `json:"compose,omitempty"`
-	// Architecture is named as in OCI images. Release 0.8.0 reports none.
+	// Architecture is named as in OCI images.
 	Architecture string `json:"architecture,omitempty"`
 }
 

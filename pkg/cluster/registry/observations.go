@@ -7,7 +7,7 @@ import (
 	"github.com/corebox-os/corebox/pkg/node/tunnel"
 )
 
-// Observations are the parts of a Status that a node of 0.2.0 does not report.
+// Observations are the parts of a Status that noded's components contribute.
 type Observations struct {
 	Drain Drain `json:"drain,omitzero"`
 	// Unreachable lists the nodes that this one, a replica, cannot connect to.
@@ -15,10 +15,8 @@ type Observations struct {
 	Backup      Backup        `json:"backup,omitzero"` // of the replica that leads the store
 	// Warnings are the problems that leave the node healthy, by topic.
 	Warnings map[string]string `json:"warnings,omitempty"`
-	// Notifies is always true. Release 0.8.0 leaves the notifications only to a replica that says so.
-	Notifies bool  `json:"notifies,omitempty"`
-	Usage    Usage `json:"usage,omitzero"`
-	// Tunnel has the node's public key for WireGuard. It is the zero value on release 0.7.0.
+	Usage    Usage             `json:"usage,omitzero"`
+	// Tunnel has the node's public key for WireGuard.
 	Tunnel tunnel.Report `json:"tunnel,omitzero"`
 }
 

@@ -55,7 +55,7 @@ func (t Timer) Start(ctx context.Context, job Job, cluster Cluster) error {
 		cluster.Warn("the timer runs only while you are logged in, until you run 'sudo loginctl enable-linger $USER'")
 	}
 	if err := output(ctx, t.environment(job), "", job.program(), "upgrade", "--dry-run"); err != nil {
-		cluster.Warn("the timer cannot upgrade the cluster as it is now; if a node runs 0.8.0, run 'make upgrade' yourself once more: " + err.Error())
+		cluster.Warn("the timer cannot upgrade the cluster as it is now: " + err.Error())
 	}
 	return nil
 }

@@ -1,19 +1,10 @@
 package project
 
-// The abilities in a node's status. Each includes the abilities before it.
+// An ability is a level in a node's status, which includes the levels below it. Clients go by abilities and not by
+// versions, because owners number their own builds.
 const (
-	// Judging nodes report typed findings, restart services through their planner, and know that a move or a restore brings data.
-	Judging = 5
-	// Routing nodes know the routes by path.
-	Routing = 7
-	// Confining nodes obey the label of package egress.
-	Confining = 8
-	// Emptying nodes know transfer.Mount.StartsEmpty, which came with the same release.
-	Emptying = Confining
-	// Batching replicas obey a rollout's strategy and its pause, which came with the same release too.
-	Batching = Confining
-	// Recording nodes keep the records of package datarecord, and such replicas accept them. That is the same release again.
-	Recording = Confining
-	// Transacting nodes carry out a Transaction. That is the same release again.
-	Transacting = Confining
+	// BaseAbility is the level of version.Previous. This release works with no node below it.
+	BaseAbility = 8
+	// OwnAbility is the level of this release.
+	OwnAbility = 9
 )

@@ -152,7 +152,7 @@ func (a *agent) serve(ctx context.Context, s local.State) error {
 		Root: a.Root, Name: s.Node.Name, Address: s.Node.Address, Access: a.Root.Access(local.NodeFile), Log: a.Log,
 		node: newCell(s.Node), session: newCell[*Session](nil), findings: newCell(map[string]finding.Finding{}),
 		state: newCell(s), update: newCell(""), absent: newCell(absence{}),
-		observations: newCell(registry.Observations{Notifies: true, Tunnel: firstTunnelReport(a.Root)}),
+		observations: newCell(registry.Observations{Tunnel: firstTunnelReport(a.Root)}),
 		secrets:      newCell(map[string]bool{}),
 	}
 	env.callers = newCell[[]netip.Addr](nil)

@@ -184,7 +184,7 @@ func signOff(ctx context.Context, env *Env, lease clientv3.LeaseID) {
 func status(env *Env, bootID string) string {
 	findings, _ := env.findings.get()
 	state, _ := env.state.get()
-	s := registry.Status{BootID: bootID, Version: osVersion(env.Root), Trust: state.Trust.Serial, Compose: project.Confining}
+	s := registry.Status{BootID: bootID, Version: osVersion(env.Root), Trust: state.Trust.Serial, Compose: project.OwnAbility}
 	s.Architecture = runtime.GOARCH
 	s.Update, _ = env.update.get()
 	s.Observations, _ = env.observations.get()

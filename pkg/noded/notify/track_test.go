@@ -39,7 +39,7 @@ func (s *story) pass(d time.Duration, problems ...string) (messages []string) {
 		n.Health, n.Status = overview.Down, nil
 	}
 	if s.typed != nil {
-		n.Status = &registry.Status{Compose: project.Judging, Findings: s.typed}
+		n.Status = &registry.Status{Compose: project.BaseAbility, Findings: s.typed}
 	}
 	cluster := overview.Cluster{Nodes: []overview.Node{n}, Store: overview.Store{Quorum: true}}
 	for range d / maxInterval {

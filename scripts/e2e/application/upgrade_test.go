@@ -171,8 +171,8 @@ func TestUpgradeOfARelease(t *testing.T) {
 	o.upgradeAndFallBack()
 }
 
-func TestUpgradeRefusesRelease070(t *testing.T) {
-	t.Setenv("COREBOX_TEST_RELEASE", "0.7.0")
+func TestUpgradeRefusesAnOlderRelease(t *testing.T) {
+	t.Setenv("COREBOX_TEST_RELEASE", "0.8.0")
 	o := newSmallSite(t, 1, sequence.Build(t), "allow tcp 22\n")
-	o.upgradeTo("2", "nothing was changed: .*by way of 0.8.0.*exit status 1")
+	o.upgradeTo("2", "nothing was changed: .*by way of 0.9.0.*exit status 1")
 }

@@ -73,7 +73,7 @@ func (f *fixture) put(key, value string, options ...clientv3.OpOption) {
 
 func (f *fixture) join(name string) {
 	f.put(layout.Nodes+name, fmt.Sprintf(`{"name": %q, "replica": true}`, name))
-	f.put(layout.Live+name, fmt.Sprintf(`{"compose": %d}`, project.Routing))
+	f.put(layout.Live+name, fmt.Sprintf(`{"compose": %d}`, project.BaseAbility))
 }
 
 func (f *fixture) set(destination string, savesCluster bool) {

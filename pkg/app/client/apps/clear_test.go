@@ -15,7 +15,7 @@ import (
 
 func TestAPlanNamesTheProxysHopBetweenNodesWithoutATunnel(t *testing.T) {
 	c := newSite(t)
-	status := registry.Status{Compose: project.Routing}
+	status := registry.Status{Compose: project.BaseAbility}
 	status.Tunnel = tunnel.Report{Phase: tunnel.Running, Peers: map[string]tunnel.State{"n2": tunnel.Clear}}
 	c.put(layout.Live+"n1", encode(status))
 	planOf := func(i Intent) string {

@@ -172,7 +172,7 @@ func (c *cluster) powerOff(name string) {
 
 // report writes the status of a node, in which web fails its check in some applications.
 func (c *cluster) report(name string, sick ...string) {
-	status := registry.Status{Compose: project.Confining}
+	status := registry.Status{Compose: project.BaseAbility}
 	for _, application := range sick {
 		subject := finding.Subject{Application: application, Service: "web"}
 		status.Findings = append(status.Findings, finding.Finding{Kind: finding.Check, Subject: subject, Severity: finding.Problem, Cause: "status 500"})

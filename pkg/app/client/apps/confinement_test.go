@@ -124,19 +124,12 @@ func TestACopyOfRelease080IsClosedByItsNextDeploy(t *testing.T) {
 	closing.Yes = true
 	c.succeed(closing)
 	c.requireConfined(t, "staging", "all")
-
-	c.put(layout.Live+"n2", encode(registry.Status{Compose: project.Routing}))
-	_, warning = c.confinementOf(t, "staging")
-	require.Contains(t, warning, "the release of n2 does not confine service db")
 }
 
 func TestWhatCannotBeConfinedIsRefused(t *testing.T) {
 	c := newShopWithSpare(t)
 	c.changesNothing(func() {
 		c.fail(firstCopy(func(f *file) { f.NetworkMode = "host" }), "service cron cannot be, because it has network_mode: host")
-		c.put(layout.Live+"n2", encode(registry.Status{Compose: project.Routing}))
-		c.fail(firstCopy(func(*file) {}), "the release of n2 cannot confine service db")
-		c.report("n2")
 	})
 	c.succeed(firstCopy(func(f *file) { f.NetworkMode, f.IsOpened = "host", true }))
 }

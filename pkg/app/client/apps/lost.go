@@ -150,7 +150,6 @@ func (p *Procedure) planLostFrom(ctx context.Context, groups *catalog.Catalog) {
 	}
 	f.Domains = slices.Sorted(maps.Keys(hosts))
 	p.New = p.survey.Heir()
-	f.CannotPay = !groups.CanPayDebts(p.New.Name)
 	reader := facts.Succession{Catalog: groups, Lost: p.Old, Successor: p.New}
 	for _, name := range reader.Groups() {
 		if len(f.Services[name]) == 0 {

@@ -14,7 +14,6 @@ import (
 	"github.com/corebox-os/corebox/pkg/app/rollout"
 	"github.com/corebox-os/corebox/pkg/app/store/records"
 	"github.com/corebox-os/corebox/pkg/box/datarecord"
-	"github.com/corebox-os/corebox/pkg/cluster/registry"
 	"github.com/corebox-os/corebox/pkg/model/layout"
 	"github.com/corebox-os/corebox/pkg/model/project"
 )
@@ -25,12 +24,12 @@ type nodeRecords struct {
 	disk    string // the mount point of db's data
 	debts   datarecord.Groups
 	records datarecord.Groups
-	isOld   bool // it has release 0.8.0, which knows neither
+	isMute  bool // it reads no debts, and publishes no records
 }
 
 func (n *node) readDebts(ctx context.Context) error {
 	cache, err := records.LoadWith(ctx, n.store, []string{layout.Owed})
-	if err == nil && !n.isOld {
+	if err == nil && !n.isMute {
 		n.debts = cache.Debts
 	}
 	return err
@@ -65,7 +64,7 @@ func (n *node) publishRecords(ctx context.Context, group string) error {
 		n.records = datarecord.Groups{}
 	}
 	n.records[group] = next
-	if before == string(encode(n.records)) || n.isOld {
+	if before == string(encode(n.records)) || n.isMute {
 		return nil
 	}
 	_, err := n.store.Put(ctx, layout.Places+n.name, string(encode(n.records)))
@@ -146,28 +145,7 @@ func TestARescueWaitsForTheDiskOfTheLostNode(t *testing.T) {
 	require.Contains(t, c.view().Rows, 1)
 }
 
-func (c *cluster) fallBack(name string) {
-	c.locked(func() { c.nodes[name].isOld = true })
-	c.put(layout.Live+name, encode(registry.Status{Compose: project.Routing}))
-}
-
-func TestNothingIsOwedToANodeOfTheLastRelease(t *testing.T) {
-	lost := lostShop(t)
-	heir := lost.heir(t)
-	heir.fallBack("n2")
-	require.NoError(t, heir.recover(lost.save()))
-	require.False(t, heir.has(layout.Owed+"shop"))
-}
-
-func TestARescueOwesNothingToANodeOfTheLastRelease(t *testing.T) {
-	c := newShop(t)
-	c.lose()
-	c.fallBack("n2")
-	require.NoError(t, c.rescue())
-	require.False(t, c.has(layout.Owed+"shop"), "its upgrade would stop the service")
-}
-
-func TestWhatTheLastReleaseHasDeployedEmptyIsNotBack(t *testing.T) {
+func TestWhatRelease080HasDeployedEmptyIsNotBack(t *testing.T) {
 	lost := lostShop(t)
 	from := lost.save()
 	snapshots := from.Snapshots
@@ -179,9 +157,10 @@ func TestWhatTheLastReleaseHasDeployedEmptyIsNotBack(t *testing.T) {
 		},
 	} {
 		heir := lost.heir(t)
-		heir.fallBack("n2")
+		heir.locked(func() { heir.nodes["n2"].isMute = true })
 		from.Snapshots = nil
 		require.ErrorContains(t, heir.recover(from), "not back: shop")
+		heir.delete(layout.Owed + "shop") // that release has recorded no debts
 		heir.succeed(deploy(func(*file) {}))
 		heir.locked(heir.write)
 		written := heir.view().Rows
@@ -256,7 +235,7 @@ func TestARecoveryKeepsTheOptionsOfRollouts(t *testing.T) {
 func TestWithoutItsReceiptDataIsNeitherBackNorRestoredAgain(t *testing.T) {
 	lost := lostShop(t)
 	from, c := lost.save(), lost.heir(t)
-	c.locked(func() { c.nodes["n2"].isOld = true })
+	c.locked(func() { c.nodes["n2"].isMute = true })
 	report, err := restoreWith(t.Context(), c.newClient(), from)
 	require.ErrorContains(t, err, "not back: shop")
 	require.Contains(t, report, "no node has recorded the data of db")
@@ -269,7 +248,7 @@ func TestWithoutItsReceiptDataIsNeitherBackNorRestoredAgain(t *testing.T) {
 func TestARescueNeedsTheReceiptOfTheSuccessor(t *testing.T) {
 	c := newShop(t)
 	c.lose()
-	c.locked(func() { c.nodes["n2"].isOld = true })
+	c.locked(func() { c.nodes["n2"].isMute = true })
 	require.ErrorContains(t, c.rescue(), "no node has recorded the data of db")
 }
 

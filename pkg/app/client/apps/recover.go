@@ -5,7 +5,6 @@ import (
 	"context"
 	"maps"
 	"slices"
-	"strings"
 	"time"
 
 	"github.com/corebox-os/corebox/pkg/app/backup/savedcluster"
@@ -83,18 +82,6 @@ func (p *Procedure) debts(f succession.RestoreFacts) (debts, ownDebts datarecord
 	return debts, ownDebts
 }
 
-// isUnrestored looks for any sign that a group which is deployed has got its data, or that the owner has given that up.
-func (p *Procedure) isUnrestored(ctx context.Context, f succession.RestoreFacts, g *plan.GroupRecovery) bool {
-	groups, state := p.client.groups(), f.Groups[g.Name]
-	if !state.IsPending || !state.HasRevision || !state.IsBack() {
-		return false
-	}
-	_, lost := f.Recovery.Debts(g, f.Loss(), nil, false)
-	isGivenUp := slices.ContainsFunc(p.options.EmptyVolumes, func(choice string) bool { return strings.HasPrefix(choice+"/", g.Name+"/") })
-	settled := slices.Concat(datarecord.Paid(g.Name, f.Loss(), groups.Places), groups.Restored(ctx, g.Name))
-	return len(lost) > 0 && len(settled) == 0 && !isGivenUp
-}
-
 func (p *Procedure) planRestore(ctx context.Context) (err error) {
 	c, f := p.client, p.restoreFacts()
 	p.unrestored = nil
@@ -142,9 +129,7 @@ func (p *Procedure) planRestore(ctx context.Context) (err error) {
 			g.IsBack, g.Obstacle = false, succession.Unrestored(g.Name)
 		}
 	}
-	if groups.CanPayDebts(to.Name) {
-		f.Debts, f.OwnDebts = p.debts(f)
-	}
+	f.Debts, f.OwnDebts = p.debts(f)
 	p.Recovery, p.Plan = f.Recovery, succession.MakeRestore(f)
 	return nil
 }

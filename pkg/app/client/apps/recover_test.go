@@ -53,7 +53,7 @@ func (c *cluster) save() *SavedCluster {
 	setting := project.ClusterBackup{Backup: project.Backup{Schedule: "@daily", Repository: "s3:all", Image: new(image("restic", "1"))}, Password: "secret", SavesCluster: true}
 	c.put(layout.Backups, encode(setting.Public()))
 	c.put(layout.BackupsAccess, encode(setting))
-	c.put(layout.Live+"n1", encode(registry.Status{Compose: project.Routing}))
+	c.put(layout.Live+"n1", encode(registry.Status{Compose: project.BaseAbility}))
 	ctx, end := context.WithTimeout(c.t.Context(), deadline)
 	defer end()
 	var file []byte

@@ -19,7 +19,7 @@ import (
 
 func newReplaceableShop(t *testing.T) *cluster {
 	c := newShop(t)
-	c.put(layout.Live+"n2", encode(registry.Status{Compose: project.Routing}))
+	c.put(layout.Live+"n2", encode(registry.Status{Compose: project.BaseAbility}))
 	return c
 }
 

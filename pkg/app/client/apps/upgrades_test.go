@@ -176,7 +176,7 @@ func TestAnAutomaticUpdateOfASiteIsATransactionWithItsDatabase(t *testing.T) {
 
 func TestAnAutomaticUpdateOfASiteIsHeldBackWithoutATransaction(t *testing.T) {
 	c := newUndeclaredShop(t)
-	c.put(layout.Live+"n1", encode(registry.Status{Compose: project.Routing}))
+	c.put(layout.Live+"n1", encode(registry.Status{Compose: project.BaseAbility}))
 	c.ageTag("web")
 	warnings := c.followTags()
 	c.changesNothing(func() {

@@ -6,10 +6,11 @@ import (
 	"slices"
 
 	"github.com/corebox-os/corebox/pkg/app/store/placement"
+	"github.com/corebox-os/corebox/pkg/base/version"
 	"github.com/corebox-os/corebox/pkg/model/project"
 )
 
-// CheckReleases refuses a cluster in which a node is up with a release before 0.8.0.
+// CheckReleases refuses a cluster in which a node is up with a release before version.Previous.
 // Nothing else in this layer allows for such a node, which would accept settings and not obey them.
 func (c *Catalog) CheckReleases() error {
 	for _, node := range slices.Sorted(maps.Keys(c.Live)) {
@@ -22,8 +23,8 @@ func (c *Catalog) CheckReleases() error {
 
 // checkRelease takes a node that is up.
 func (c *Catalog) checkRelease(node string) error {
-	if c.Live[node].Compose < project.Routing {
-		return fmt.Errorf("%s runs a release before 0.8.0; upgrade it by way of 0.8.0 first", node)
+	if c.Live[node].Compose < project.BaseAbility {
+		return fmt.Errorf("cannot work with %s: %w", node, version.ErrTooOld)
 	}
 	return nil
 }

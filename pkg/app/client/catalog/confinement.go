@@ -76,7 +76,7 @@ func (c *Catalog) isLiveCopy(ctx context.Context, group string) bool {
 	return origin != "" && !c.IsRemoved(origin)
 }
 
-// confineRead confines what was read from the files of a copy, so also a copy that release 0.8.0 has left open.
+// confineRead confines what was read from the files of a copy, even if its stored revision is open.
 func (c *Catalog) confineRead(ctx context.Context, group string, services []project.Service) {
 	if !c.isLiveCopy(ctx, group) && !c.staysConfined(ctx, group) {
 		return
@@ -119,47 +119,16 @@ func checkConfinable(group string, services []project.Service) error {
 	return nil
 }
 
-// ignoresConfinement reports whether a node is up with a release that lets a confined service connect out.
-func (c *Catalog) ignoresConfinement(node string) bool {
-	can, isUp := c.Live[node]
-	return isUp && can.Compose < project.Confining
-}
-
-// checkConfiningNodes leaves a service alone that runs on such a node already, so that it can be stopped.
-func (c *Catalog) checkConfiningNodes(d Draft, pl placement.Request) error {
-	for i, s := range pl.Services {
-		wasConfined := slices.ContainsFunc(pl.Running, func(old project.Service) bool { return old.Name == s.Name && old.IsConfined() })
-		for _, n := range pl.NodesOf(i) {
-			isNew := d.Confinement == Confine || !wasConfined || !slices.Contains(pl.Ran[s.Name], n.Name)
-			if s.IsConfined() && isNew && c.ignoresConfinement(n.Name) {
-				return fmt.Errorf("the release of %s cannot confine service %s; update that node first, or let the service reach other hosts with 'x-corebox: {confined: false}'", n.Name, s.Name)
-			}
-		}
-	}
-	return nil
-}
-
 // ConfinementTopic is the topic of the result of WhyUnconfined.
 const ConfinementTopic = "confinement"
 
 // WhyUnconfined returns a warning if a service that should be confined can connect out, or "". services are those in effect.
 func (c *Catalog) WhyUnconfined(ctx context.Context, group string, services []project.Service) string {
-	r := c.InEffect(group)
-	for i, s := range services {
-		if s.IsStopped() || i >= len(r.Services) {
-			continue
-		}
-		if s.IsOpenByDefault() && c.isLiveCopy(ctx, group) {
-			f := finding.Finding{Cause: fmt.Sprintf("it is a copy of %s, and can send mail and reach other servers with that data", c.OriginOf(ctx, group))}
-			f.Remedy = finding.Advise("unless its file has x-corebox.confined set to false, %s confines it", finding.Appctl("deploy", group))
-			return f.Error()
-		}
-		nodes := c.NodesFor(r.Selector, r.Services[i])
-		if at := slices.IndexFunc(nodes, c.ignoresConfinement); at >= 0 && s.IsConfined() {
-			f := finding.Finding{Cause: fmt.Sprintf("the release of %s does not confine service %s", nodes[at], s.Name)}
-			f.Remedy = finding.Advise("update that node, or run %s", finding.Appctl("stop", group))
-			return f.Error()
-		}
+	isOpen := func(s project.Service) bool { return !s.IsStopped() && s.IsOpenByDefault() }
+	if !slices.ContainsFunc(services, isOpen) || !c.isLiveCopy(ctx, group) {
+		return ""
 	}
-	return ""
+	f := finding.Finding{Cause: fmt.Sprintf("it is a copy of %s, and can send mail and reach other servers with that data", c.OriginOf(ctx, group))}
+	f.Remedy = finding.Advise("unless its file has x-corebox.confined set to false, %s confines it", finding.Appctl("deploy", group))
+	return f.Error()
 }

@@ -66,7 +66,7 @@ func (c *Catalog) addImages(ctx context.Context, request *project.LoadRequest, s
 	return err
 }
 
-// architectures takes a node that is down, or that runs release 0.8.0, for one of any architecture.
+// architectures takes a node that is down for one of any architecture.
 func (c *Catalog) architectures(group string) (all project.Architectures) {
 	selected := c.selected(c.InEffect(group))
 	for _, a := range arch.All() {

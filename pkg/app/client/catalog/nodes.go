@@ -54,7 +54,7 @@ func (c *Catalog) onIdlestNode(ctx context.Context, d Draft) (Draft, error) {
 	return d, cmp.Or(refusal, errors.New("no node is up; see 'nodectl nodes'"))
 }
 
-// RequireUpdated refuses a node that is down, or whose release is before 0.8.0.
+// RequireUpdated refuses a node that is down, or whose release is before version.Previous.
 func (c *Catalog) RequireUpdated(node string) error {
 	_, isMember := c.Nodes[node]
 	switch _, isUp := c.Live[node]; {

@@ -29,7 +29,7 @@ func (f *fleet) addProxyNode(name string, ability int) {
 
 func TestTheStoreHasTheHashesOfTheKeptRevisions(t *testing.T) {
 	f := newFleet(t, 0)
-	f.addProxyNode("n1", project.Routing)
+	f.addProxyNode("n1", project.BaseAbility)
 	login := project.SiteSettings{Login: project.SiteLogin{User: "team"}}
 	hashes := func() *clientv3.GetResponse {
 		reply, err := f.store.Get(t.Context(), keys.Password("shop", ""), clientv3.WithPrefix())
@@ -57,7 +57,7 @@ func TestTheStoreHasTheHashesOfTheKeptRevisions(t *testing.T) {
 
 func TestNoProxyIgnoresASetting(t *testing.T) {
 	f := newFleet(t, 0)
-	f.addProxyNode("new", project.Routing)
+	f.addProxyNode("new", project.BaseAbility)
 	f.put(layout.Nodes+"down", `{"name":"down"}`)
 	c := f.open()
 	on := func(node string) rollout.Revision {

@@ -23,14 +23,14 @@ import (
 // have data, or run once, to one node, and refuses a project that cannot work on the nodes that it
 // selects. Set and Plan call it.
 func (c *Catalog) Place(ctx context.Context, d Draft) (Draft, error) {
+	if err := c.CheckReleases(); err != nil {
+		return d, err
+	}
 	if !project.IsManifest(d.Text) {
 		if !d.Consents.IsZero() {
 			return d, fmt.Errorf("options for the data of services, such as --empty-volumes, are for Compose projects, and group %s is none", d.Group)
 		}
 		return d, nil
-	}
-	if err := c.CheckReleases(); err != nil {
-		return d, err
 	}
 	m, err := project.ParseManifest(d.Text)
 	if err != nil {
@@ -72,9 +72,6 @@ func (c *Catalog) Place(ctx context.Context, d Draft) (Draft, error) {
 		return d, err
 	}
 	if err := c.checkAbilities(d, pl); err != nil {
-		return d, err
-	}
-	if err := c.checkConfiningNodes(d, pl); err != nil {
 		return d, err
 	}
 	m.DataNodes, d.Services = pl.DataNodes, nil

@@ -43,7 +43,7 @@ func TestOnlyANodeThatIsUpHandsAnAnonymousVolumeOver(t *testing.T) {
 	delete(c.Live, "n1")
 	_, err := c.Place(t.Context(), d)
 	require.ErrorContains(t, err, "without the data that db has")
-	c.Live["n1"] = records.Abilities{Compose: project.Routing}
+	c.Live["n1"] = records.Abilities{Compose: project.BaseAbility}
 	_, err = c.Place(t.Context(), d)
 	require.NoError(t, err)
 }
@@ -74,11 +74,9 @@ func TestAPrivatePortOfAnotherGroupGetsADetour(t *testing.T) {
 }
 
 func TestNothingIsPlacedThatWouldEscapeItsConfinement(t *testing.T) {
-	for mode, want := range map[string]string{`"host"`: "because it has network_mode: host", `""`: "the release of n1 cannot confine service web"} {
-		web := project.Service{Name: "web", Definition: project.NewDefinition(map[string]json.RawMessage{"network_mode": json.RawMessage(mode)})}
-		c, d := draftAfter(t, web, "blog", web)
-		c.Live["n1"], d.Confinement = records.Abilities{Compose: project.Routing}, Confine
-		_, err := c.Place(t.Context(), d)
-		require.ErrorContains(t, err, want)
-	}
+	web := project.Service{Name: "web", Definition: project.NewDefinition(map[string]json.RawMessage{"network_mode": json.RawMessage(`"host"`)})}
+	c, d := draftAfter(t, web, "blog", web)
+	d.Confinement = Confine
+	_, err := c.Place(t.Context(), d)
+	require.ErrorContains(t, err, "because it has network_mode: host")
 }

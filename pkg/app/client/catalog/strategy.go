@@ -3,7 +3,6 @@ package catalog
 import (
 	"context"
 	"fmt"
-	"maps"
 	"slices"
 
 	clientv3 "go.etcd.io/etcd/client/v3"
@@ -12,7 +11,6 @@ import (
 	"github.com/corebox-os/corebox/pkg/app/store/keys"
 	"github.com/corebox-os/corebox/pkg/app/store/records"
 	"github.com/corebox-os/corebox/pkg/cluster/registry"
-	"github.com/corebox-os/corebox/pkg/model/project"
 )
 
 // resetOptions gives the options other than the selector their defaults.
@@ -24,7 +22,7 @@ func (d *Draft) resetOptions() {
 // strategyAfter returns the strategy of a revision for a copy of it. Neither a revert nor a rollback changes which nodes are held back.
 func (c *Catalog) strategyAfter(group string, r rollout.Revision) rollout.Strategy {
 	s := r.Strategy()
-	s.Parallel = max(s.Parallel, defaultParallel) // release 0.8.0 may have dropped the strategy from the history
+	s.Parallel = max(s.Parallel, defaultParallel) // a stored revision may lack its strategy
 	s.Hold = slices.DeleteFunc(slices.Clone(c.Groups[group].Latest().Strategy().Hold), func(name string) bool {
 		_, exists := c.Nodes[name]
 		return !exists
@@ -38,11 +36,6 @@ func (c *Catalog) checkStrategy(d Draft) error {
 		return nil
 	}
 	s, selected := d.Strategy(), c.selected(d.Revision)
-	if !s.Equal(c.Groups[d.Group].Latest().Strategy()) { // a replica that has gone back must not prevent a rollback
-		if err := c.checkCoordinators(); err != nil {
-			return err
-		}
-	}
 	for _, name := range s.Hold {
 		if _, exists := c.Nodes[name]; !exists {
 			return fmt.Errorf("cannot hold %s back: %w", name, registry.UnknownError(name))
@@ -54,16 +47,6 @@ func (c *Catalog) checkStrategy(d Draft) error {
 	hasLabel := func(node string) bool { return c.Nodes[node].Labels[s.ByLabel] != "" }
 	if s.ByLabel != "" && len(selected) > 0 && !slices.ContainsFunc(selected, hasLabel) {
 		return fmt.Errorf("cannot roll out by the label %q, which no node of %s has; 'nodectl nodes' shows the labels", s.ByLabel, c.Words.Subject(d.Group))
-	}
-	return nil
-}
-
-// checkCoordinators refuses a cluster in which a replica of an earlier release may come to coordinate the rollouts.
-func (c *Catalog) checkCoordinators() error {
-	for _, name := range slices.Sorted(maps.Keys(c.Live)) {
-		if c.Nodes[name].Replica && c.Live[name].Compose < project.Batching {
-			return fmt.Errorf("the replica %s runs a release before 0.9.0, which knows no canaries, batches, budgets of failures, held nodes or pauses; upgrade it first", name)
-		}
 	}
 	return nil
 }
@@ -80,7 +63,7 @@ func (w Writer) Pause(ctx context.Context, c *Catalog, group string) error {
 	if r.Phase != rollout.Rolling {
 		return fmt.Errorf("%s has no rollout to pause: revision %d is %s", group, r.Target.Number, r.Phase)
 	}
-	if err := c.checkCoordinators(); err != nil {
+	if err := c.CheckReleases(); err != nil {
 		return err
 	}
 	put := clientv3.OpPut(keys.Pauses+group, records.Encode(rollout.Pause{Digest: r.Target.Digest}))

@@ -10,12 +10,12 @@ import (
 	"github.com/corebox-os/corebox/pkg/model/project"
 )
 
-func TestAStrategyNeedsReplicasThatObeyIt(t *testing.T) {
+func TestAStrategyMustLeaveEachServiceANode(t *testing.T) {
 	c := New(records.New(), nil)
 	c.Put(layout.Nodes+"n1", []byte(`{"name":"n1","replica":true,"labels":{"zone":"a"}}`), 1, false)
 	c.Put(layout.Nodes+"n2", []byte(`{"name":"n2"}`), 1, false)
-	c.Put(layout.Live+"n1", []byte(`{"compose":7}`), 1, false)
-	c.Put(layout.Live+"n2", []byte(`{"compose":7}`), 1, false)
+	c.Put(layout.Live+"n1", []byte(`{"compose":8}`), 1, false)
+	c.Put(layout.Live+"n2", []byte(`{"compose":8}`), 1, false)
 	d := c.Draft("web", []byte("{}"))
 	require.NoError(t, c.checkLimits(d))
 
@@ -23,9 +23,7 @@ func TestAStrategyNeedsReplicasThatObeyIt(t *testing.T) {
 	require.NoError(t, err)
 	d.TakeOptions(o)
 	require.Equal(t, "canary 2; soak 10m0s; batches of 10%; by zone; 2% may fail; holds back n1 n2", d.Strategy().String())
-	require.ErrorContains(t, c.checkLimits(d), "the replica n1 runs a release before 0.9.0")
-	c.Put(layout.Live+"n1", []byte(`{"compose":8}`), 2, false)
-	require.NoError(t, c.checkLimits(d), "a watcher never coordinates")
+	require.NoError(t, c.checkLimits(d))
 
 	d.Services = []project.Placement{{Name: "db"}}
 	require.ErrorContains(t, c.checkLimits(d), "no other node runs service db")

@@ -84,7 +84,7 @@ func (r *Reader) findRehearsal(s *OldSource, p catalog.Project) {
 		s.FollowsRehearsal = s.FollowsRehearsal || strings.HasPrefix(revision.Note, rehearsalNote)
 	}
 	nodes := r.Catalog.NodesFor(p.Draft.Selector, project.Placement{})
-	if s.FollowsRehearsal && len(nodes) == 1 && r.Catalog.Live[nodes[0]].Compose >= project.Emptying {
+	if s.FollowsRehearsal && len(nodes) == 1 {
 		s.Emptied = s.Uncopied(p.Draft.Group, p.Services)
 	}
 }

@@ -12,7 +12,8 @@ import (
 func (r *Reader) readNetwork(c *Change) {
 	c.Hosts = map[string]plan.Host{}
 	for name, n := range r.Catalog.Nodes {
-		c.Hosts[name] = plan.Host{Address: n.Address, SecondAddress: n.SecondAddress, Ability: r.Catalog.Live[name].Compose}
+		_, isUp := r.Catalog.Live[name]
+		c.Hosts[name] = plan.Host{Address: n.Address, SecondAddress: n.SecondAddress, IsUp: isUp}
 	}
 	c.Tunnels = map[string]tunnel.Report{}
 	for name, status := range r.Catalog.Live {

@@ -23,7 +23,7 @@ func TestAGlimpseSeesWhatTheCommandHasReadLast(t *testing.T) {
 	require.NoError(t, err)
 	t.Cleanup(func() { require.NoError(t, store.Close()) })
 	publish := func(findings ...finding.Finding) {
-		text, err := json.Marshal(registry.Status{Compose: project.Judging, Findings: findings})
+		text, err := json.Marshal(registry.Status{Compose: project.BaseAbility, Findings: findings})
 		require.NoError(t, err)
 		_, err = writer.Put(t.Context(), layout.Live+"n1", string(text))
 		require.NoError(t, err)

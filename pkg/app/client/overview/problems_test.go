@@ -114,7 +114,7 @@ func TestTheTextOfAFindingIsNeverRead(t *testing.T) {
 	named := finding.Finding{Kind: finding.Workload, Who: "it", Cause: "says 'sudo rm x' and 'nodectl group delete shop'"}
 	named.Subject = finding.Subject{Node: "another", Application: "shop", Service: "web", Container: "front", Name: "front"}
 	named.Remedy = finding.See(finding.Appctl("logs", "shop", "web"))
-	status := &registry.Status{Compose: project.Judging, Problems: []string{"for: old clients"}}
+	status := &registry.Status{Compose: project.BaseAbility, Problems: []string{"for: old clients"}}
 	status.Findings = []finding.Finding{named, {Kind: "workloads", Severity: finding.Pending}}
 	c := facts{quorum: true, entries: []registry.Entry{{Node: registry.Node{Name: "a"}, Status: status}}}.cluster()
 	want := Problem{Node: "a", Topic: "workload front", Text: "it " + named.Cause + "; see 'appctl logs -p shop web'", Next: "appctl logs -p shop web", Where: "your workstation"}
@@ -123,7 +123,7 @@ func TestTheTextOfAFindingIsNeverRead(t *testing.T) {
 
 func TestAStoppedApplicationHasNoProblems(t *testing.T) {
 	certificate := finding.Finding{Kind: finding.Domain, Subject: finding.Subject{Domain: "shop.test", Name: "shop.test"}, Cause: "it has no certificate"}
-	status := &registry.Status{Compose: project.Judging, Findings: []finding.Finding{certificate}}
+	status := &registry.Status{Compose: project.BaseAbility, Findings: []finding.Finding{certificate}}
 	c := facts{quorum: true, entries: []registry.Entry{{Node: registry.Node{Name: "a"}, Status: status}}}.cluster()
 	problems := func(stopped ...string) []Problem {
 		r := rollout.Revision{

@@ -15,8 +15,7 @@ import (
 // A Host is what a plan knows of a node's network.
 type Host struct {
 	Address, SecondAddress netip.Addr
-	// Ability is one of those in package project, or 0 if the node is down.
-	Ability int
+	IsUp                   bool
 }
 
 // An Upstream is a service of another application that the proxy for HTTPS connects to.

@@ -15,7 +15,7 @@ const stopFirst = `{"update_config": {"order": "stop-first"}}`
 func updateOfSite(now, next Service, others ...Service) Facts {
 	f := change(append(list(now), others...), append(list(next), others...))
 	f = f.planning("n1", now.Name, project.Step{Action: project.Replace}).planning("n1", "db", found(rows, true))
-	f.Hosts = map[string]Host{"n1": {Ability: project.Transacting}}
+	f.Hosts = map[string]Host{"n1": {IsUp: true}}
 	return f
 }
 

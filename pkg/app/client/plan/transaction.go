@@ -72,7 +72,7 @@ func couldBeTransaction(f Facts, i Intent) bool {
 // refusalOfInterruption keeps another change from ending a transaction by accident. That would cut its migration short, and the
 // change would then run the migration again without a way back, because its plan takes the new version for the present one.
 func refusalOfInterruption(f Facts, i Intent, first Step) error {
-	isUp := func(node string) bool { return f.Hosts[node].Ability > 0 }
+	isUp := func(node string) bool { return f.Hosts[node].IsUp }
 	isUnderWay := f.IsInTransaction && slices.ContainsFunc(f.Now.nodes(), isUp)
 	givesUp := i.Verb == Rollback || i.NoBackup || len(f.Wanted.Services) == 0
 	waits := len(first.Services) > 0 // as its backup does
@@ -91,8 +91,6 @@ func obstacleToTransaction(f Facts, i Intent, first Step) string {
 		return "its services run on " + english.WordSeries(nodes, "and")
 	case !slices.Contains(f.Planned, nodes[0]):
 		return nodes[0] + " has not shown its plan"
-	case f.Hosts[nodes[0]].Ability < project.Transacting:
-		return nodes[0] + " runs an earlier release"
 	}
 	for _, s := range slices.Concat(f.Wanted.Services, f.Now.Services) {
 		if why := obstacleOfService(f, i, s); why != "" {

@@ -15,7 +15,7 @@ func upgradeOf(db, next Service, others ...Service) Facts {
 	step.Downtime, step.Irreversible = true, "it may convert it"
 	f := change(append(list(db), others...), append(list(next), others...)).planning("n1", "db", step)
 	f.Lines[0].Text = "is replaced" + project.CannotBeUndone + step.Irreversible
-	f.Hosts, f.Wanted.Revision.Timeout = map[string]Host{"n1": {Ability: project.Transacting}}, time.Minute
+	f.Hosts, f.Wanted.Revision.Timeout = map[string]Host{"n1": {IsUp: true}}, time.Minute
 	return f
 }
 
@@ -54,7 +54,6 @@ func TestThePlanSaysWhyTheDataCannotGoBack(t *testing.T) {
 	for why, f := range map[string]Facts{
 		"its services run on n1 and n2":                 with(web.on("n1", "n2")),
 		"n1 has not shown its plan":                     plain.with(func(f *Facts) { f.Planned = nil }),
-		"n1 runs an earlier release":                    plain.with(func(f *Facts) { f.Hosts = nil }),
 		"service web has standbys":                      with(standby),
 		"service web uses the node's network":           with(service("web", "1", "network_mode", `"host"`)),
 		"service web has the socket":                    plain.planning("n1", "web", project.Step{OtherWriters: "has the socket"}),
@@ -136,7 +135,7 @@ func TestWhichVariablesLeadToDataOutsideTheApplication(t *testing.T) {
 func TestOnlyAChangeThatIsMeantToEndsATransaction(t *testing.T) {
 	db := database("2")
 	f := change(list(db, service("web", "1")), list(db, service("web", "1", "environment", `{"COLOR":"red"}`)))
-	f.Hosts, f.Rolling = map[string]Host{"n1": {Ability: project.Transacting}}, f.Now.Revision
+	f.Hosts, f.Rolling = map[string]Host{"n1": {IsUp: true}}, f.Now.Revision
 	require.NoError(t, Make(f, Intent{Verb: Deploy}).Refusal)
 	f.IsInTransaction = true
 	for _, verb := range []Verb{Deploy, Scale, Stop, Rotate} {

@@ -123,8 +123,6 @@ type LostFacts struct {
 	WithoutDisks []string
 	Records      datarecord.Groups
 	Now          time.Time
-	// CannotPay says that the successor or a replica has release 0.8.0, so that nothing may be owed.
-	CannotPay bool
 
 	Stranded []plan.Stranded
 	// Unread has a sentence for each of those whose facts are incomplete. Its step reads them again.
@@ -150,7 +148,7 @@ func MakeLost(f LostFacts) Plan {
 	}
 	loss, debts := cmp.Or(f.Lost.ID, f.Lost.Name), datarecord.Groups{}
 	for _, a := range f.Stranded {
-		if owed := a.Recovery(f.GivenUp).Debts(loss); len(owed) > 0 && !f.CannotPay {
+		if owed := a.Recovery(f.GivenUp).Debts(loss); len(owed) > 0 {
 			debts[a.Name] = owed
 		}
 	}

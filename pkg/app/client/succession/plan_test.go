@@ -17,7 +17,7 @@ import (
 func node(name string, own registry.Labels) Node {
 	n := Node{Contents: Contents{Architecture: "x86-64"}}
 	n.Node = registry.Node{Name: name, MachineID: name, Replica: true, Granted: own, Labels: project.Facts(own, name, name, true)}
-	n.Status = &registry.Status{Compose: project.Routing, Version: "0.8.0"}
+	n.Status = &registry.Status{Compose: project.BaseAbility, Version: "1"}
 	n.Status.Usage = registry.Usage{DiskBytes: 100 << 30, DiskPercent: 10, MemoryBytes: 4 << 30, MemoryPercent: 50}
 	return n
 }

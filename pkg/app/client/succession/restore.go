@@ -53,7 +53,7 @@ type GroupState struct {
 	IsRolling, IsDeleted bool
 	// Owes says that some of its data is owed, according to the records of the nodes.
 	Owes bool
-	// IsUnrestored says that it was deployed without its data while nothing recorded the debt, as under release 0.8.0.
+	// IsUnrestored says that it was deployed without its data while nothing recorded the debt.
 	IsUnrestored bool
 	// IsIdle says that it is a config which selects no node.
 	IsIdle bool

@@ -9,6 +9,7 @@ import (
 
 	"github.com/corebox-os/corebox/pkg/cluster/registry"
 	"github.com/corebox-os/corebox/pkg/disk/esp"
+	"github.com/corebox-os/corebox/pkg/model/project"
 	"github.com/corebox-os/corebox/pkg/node/slotdir"
 	"github.com/corebox-os/corebox/pkg/update/control"
 )
@@ -22,15 +23,10 @@ type facts struct {
 	TakesDeltas bool           `json:"takesDeltas"`
 }
 
-// abilitiesOf080 is the Compose in the status of a node of release 0.8.0.
-const abilitiesOf080 = 7
-
-var errTooOld = errors.New("it runs a release of corebox before 0.8.0, and must go by way of 0.8.0: " +
-	"in your clone, run 'git checkout f0da0340' and 'make upgrade', and then return to your branch")
-
-// isTooOld goes by what a node can do, because owners number their own builds. Without a status, 0.7.0 passes for 0.8.0.
+// isTooOld goes by what a node can do, because owners number their own builds.
+// A node without a status gets the benefit of the doubt, because an upgrade may be what repairs the store.
 func (f facts) isTooOld(status *registry.Status) bool {
-	return !f.TakesDeltas || status != nil && status.Compose < abilitiesOf080
+	return !f.TakesDeltas || status != nil && status.Compose < project.BaseAbility
 }
 
 // hasOtherRoot reports whether the node is known to run another build than that of a slot.

@@ -15,6 +15,7 @@ import (
 	"github.com/corebox-os/corebox/pkg/app/client/fanout"
 	"github.com/corebox-os/corebox/pkg/app/client/overview"
 	"github.com/corebox-os/corebox/pkg/base/progress"
+	"github.com/corebox-os/corebox/pkg/base/version"
 	"github.com/corebox-os/corebox/pkg/cluster/registry"
 	"github.com/corebox-os/corebox/pkg/node/slotdir"
 	"github.com/corebox-os/corebox/pkg/update/control"
@@ -115,7 +116,7 @@ func (o Options) plan(ctx context.Context, nodes []Node) ([]turn, error) {
 		f, err := n.observe(ctx)
 		lacksRoute := errors.Is(err, fanout.ErrNotFound)
 		if lacksRoute || err == nil && f.exemption() == "" && f.isTooOld(n.status()) {
-			return nil, fmt.Errorf("cannot upgrade %s, so nothing was changed: %w", n.name(), errTooOld)
+			return nil, fmt.Errorf("cannot upgrade %s, so nothing was changed: %w", n.name(), version.ErrTooOld)
 		}
 		if fanout.HasResponded(err) {
 			return nil, fmt.Errorf("cannot upgrade %s, so nothing was changed: %w; correct that, or choose other nodes with --node", n.name(), err)

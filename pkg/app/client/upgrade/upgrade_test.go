@@ -187,21 +187,21 @@ func TestOneNodeHoldsUpTheOthers(t *testing.T) {
 	}
 }
 
-func TestAnOldNodeGoesByWayOf080(t *testing.T) {
-	of070 := &registry.Status{Version: "1", Compose: 6}
+func TestAnOldNodeGoesByWayOfThePreviousRelease(t *testing.T) {
+	of080 := &registry.Status{Version: "1", Compose: 7}
 	for release, old := range map[string]*scripted{
 		"0.5.0": {states: []facts{{}}, err: fanout.ErrNotFound},
 		"0.6.0": reports(running("1", func(f *facts) { f.TakesDeltas = false })),
-		"0.7.0": {states: []facts{running("1")}, stored: of070},
+		"0.8.0": {states: []facts{running("1")}, stored: of080},
 	} {
 		other := reports(running("1"))
-		require.Regexp(t, "nothing was changed: .*by way of 0.8.0.*git checkout f0da0340.*make upgrade", upgradeTo2(t, other, old), release)
+		require.Regexp(t, "nothing was changed: .*by way of 0.9.0.*git checkout 92445a67", upgradeTo2(t, other, old), release)
 		require.Empty(t, other.orders, release)
 		require.Empty(t, old.orders, release)
 	}
 
-	ownNumber := &scripted{states: []facts{running("0.1")}, stored: &registry.Status{Version: "0.1", Compose: 7}}
-	ofAPublisher := &scripted{states: []facts{running("1", func(f *facts) { f.Publisher = true })}, stored: of070}
+	ownNumber := &scripted{states: []facts{running("0.1")}, stored: &registry.Status{Version: "0.1", Compose: 8}}
+	ofAPublisher := &scripted{states: []facts{running("1", func(f *facts) { f.Publisher = true })}, stored: of080}
 	require.NoError(t, Run(t.Context(), []Node{ownNumber, ofAPublisher}, Options{Source: sourceOf2(t), DryRun: true, Say: func(string) {}}))
 }
 

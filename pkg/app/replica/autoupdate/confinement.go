@@ -15,7 +15,7 @@ import (
 // A verdict is a warning, or "", with the facts that it depends on.
 type verdict struct{ facts, warning string }
 
-// withConfinement reads the group's definitions only when its revision, the removed groups or the nodes' releases have changed.
+// withConfinement reads the group's definitions only when its revision or the removed groups have changed.
 func (u *autoUpdater) withConfinement(ctx context.Context, c tags, name string, others map[string]string) map[string]string {
 	revision, inEffect := c.InEffect(name), 0
 	for group := range c.Groups {
@@ -23,11 +23,7 @@ func (u *autoUpdater) withConfinement(ctx context.Context, c tags, name string, 
 			inEffect++
 		}
 	}
-	releases := map[string]int{}
-	for node, can := range c.Live {
-		releases[node] = can.Compose
-	}
-	if facts := fmt.Sprint(revision.Number, revision.Digest, inEffect, releases); u.unconfined[name].facts != facts && len(revision.Services) > 0 {
+	if facts := fmt.Sprint(revision.Number, revision.Digest, inEffect); u.unconfined[name].facts != facts && len(revision.Services) > 0 {
 		warning := c.WhyUnconfined(ctx, name, c.ServicesAt(ctx, name, revision))
 		if c.Err() != nil { // nothing new is known
 			return c.Warnings[name]

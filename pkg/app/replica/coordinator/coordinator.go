@@ -27,7 +27,7 @@ import (
 
 // Run runs on every replica until ctx ends, with the operator role. On one at a time, the
 // coordinator, it hands out turns; on the others it only watches the coordinator's key. Another
-// replica takes over ttl after the coordinator has died, and at once from a release that knows no strategies.
+// replica takes over ttl after the coordinator has died.
 func Run(ctx context.Context, store *clientv3.Client, node string, ttl time.Duration, log *logrus.Entry) {
 	records.Retry(ctx, func() error {
 		reply, err := keys.Commit(ctx, store, nil, clientv3.OpGet(keys.Coordinator))
@@ -37,15 +37,8 @@ func Run(ctx context.Context, store *clientv3.Client, node string, ttl time.Dura
 		var seen int64
 		for _, kv := range reply.Responses[0].GetResponseRange().Kvs {
 			seen = kv.ModRevision
-			if string(kv.Value) == node || kv.Lease == 0 {
-				continue
-			}
-			takesOver, err := knowsMore(ctx, store, node, string(kv.Value))
-			if err != nil {
-				return err
-			}
-			if !takesOver {
-				return mirror.Await(ctx, store, reply.Header.Revision, keys.Coordinator, layout.Live+node, layout.Live+string(kv.Value))
+			if string(kv.Value) != node && kv.Lease != 0 {
+				return mirror.Await(ctx, store, reply.Header.Revision, keys.Coordinator)
 			}
 		}
 		return records.WithLease(ctx, store, ttl, func(lease clientv3.LeaseID) error {
@@ -63,22 +56,6 @@ func Run(ctx context.Context, store *clientv3.Client, node string, ttl time.Dura
 			return m.Follow(ctx, store, func() (bool, error) { return c.work(ctx) })
 		})
 	}, func(err error) { log.WithError(err).Debug("not coordinating rollouts") })
-}
-
-// knowsMore reports whether the statuses of two nodes say that only the first obeys strategies.
-func knowsMore(ctx context.Context, store clientv3.KV, node, other string) (bool, error) {
-	reply, err := keys.Commit(ctx, store, nil, clientv3.OpGet(layout.Live+node), clientv3.OpGet(layout.Live+other))
-	if err != nil {
-		return false, err
-	}
-	live := map[string]records.Abilities{}
-	for _, response := range reply.Responses {
-		for _, kv := range response.GetResponseRange().Kvs {
-			records.Decode(live, layout.Live, string(kv.Key), kv.Value)
-		}
-	}
-	theirs, isUp := live[other]
-	return isUp && theirs.Compose < project.Batching && live[node].Compose >= project.Batching, nil
 }
 
 type coordinator struct {

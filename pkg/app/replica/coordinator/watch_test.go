@@ -1,17 +1,14 @@
 package coordinator
 
 import (
-	"sync"
 	"testing"
 	"time"
 
 	"github.com/stretchr/testify/require"
-	clientv3 "go.etcd.io/etcd/client/v3"
 
 	"github.com/corebox-os/corebox/pkg/app/rollout"
 	"github.com/corebox-os/corebox/pkg/app/store/keys"
 	"github.com/corebox-os/corebox/pkg/app/store/records"
-	"github.com/corebox-os/corebox/pkg/cluster/storetest"
 	"github.com/corebox-os/corebox/pkg/model/layout"
 )
 
@@ -39,26 +36,4 @@ func TestOnlyNewProblemsCountAgainstAConfig(t *testing.T) {
 	require.Empty(t, problems(own+","+check+","+others))
 	require.Equal(t, []string{"health check dns: it fails"}, problems(checks))
 	require.Equal(t, []string{"workload web.service: has failed"}, problems(own), "it had recovered")
-}
-
-func TestAReplicaTakesOverFromAnEarlierRelease(t *testing.T) {
-	f := newFleet(t)
-	lease, err := f.store.Grant(t.Context(), 3600)
-	require.NoError(t, err)
-	_, err = f.store.Put(t.Context(), keys.Coordinator, "old", clientv3.WithLease(lease.ID))
-	require.NoError(t, err)
-	f.put(layout.Live+"old", `{"compose":7}`)
-	f.put(layout.Live+"new", `{"compose":8}`)
-	var running sync.WaitGroup
-	t.Cleanup(running.Wait)
-	running.Go(func() { Run(t.Context(), f.store, "new", time.Hour, storetest.Quiet()) })
-	require.Eventually(t, func() bool {
-		holder, err := keys.Get(t.Context(), f.store, keys.Coordinator)
-		return err == nil && string(holder) == "new"
-	}, time.Minute, 10*time.Millisecond)
-	for _, pair := range [][2]string{{"old", "new"}, {"new", "new"}, {"new", "starting"}} {
-		takesOver, err := knowsMore(t.Context(), f.store, pair[0], pair[1])
-		require.NoError(t, err)
-		require.False(t, takesOver, pair)
-	}
 }

@@ -33,7 +33,7 @@ func Node(name string, status *registry.Status, services []finding.Subject) []fi
 		return nil
 	}
 	all := slices.Clone(status.Findings)
-	if status.Compose < project.Judging {
+	if status.Compose < project.BaseAbility {
 		all = finding.FromEarlierNode(status.Problems, status.Warnings, services)
 	}
 	for i := range all {

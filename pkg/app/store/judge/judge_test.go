@@ -18,7 +18,7 @@ import (
 func shop(t *testing.T) Facts {
 	f := Facts{
 		HasQuorum: true, Now: time.Now(), Placed: map[string][]string{"web": {"n1"}}, Vitals: map[string][]project.Vitals{},
-		Nodes: map[string]*registry.Status{"n1": {Compose: project.Judging}},
+		Nodes: map[string]*registry.Status{"n1": {Compose: project.BaseAbility}},
 	}
 	const status = `{"name": "shop", "phase": "done", "target": {"digest": "d", "services": [{"name": "web"}]}, "nodes": [{"node": "n1", "state": "current"}]}`
 	require.NoError(t, json.Unmarshal([]byte(status), &f.Status))
@@ -28,7 +28,7 @@ func shop(t *testing.T) Facts {
 // earlier makes n1 a node of release 0.6.0 with a problem.
 func earlier(problem string) func(*Facts) {
 	return func(f *Facts) {
-		f.Nodes["n1"] = &registry.Status{Compose: project.Judging - 1, Problems: []string{problem}}
+		f.Nodes["n1"] = &registry.Status{Compose: project.BaseAbility - 1, Problems: []string{problem}}
 	}
 }
 
@@ -187,14 +187,14 @@ func TestWhichFindingsConcernAGroup(t *testing.T) {
 		require.Equal(t, want, concerns(registry.Status{Problems: []string{topic + ": it is broken"}}), topic)
 	}
 	for application, want := range map[string]bool{"shop": true, "shop-web": false} {
-		status := registry.Status{Compose: project.Judging, Findings: []finding.Finding{about(finding.Workload, application, "web", "named")}}
+		status := registry.Status{Compose: project.BaseAbility, Findings: []finding.Finding{about(finding.Workload, application, "web", "named")}}
 		require.Equal(t, want, concerns(status), application)
 	}
 }
 
 func TestARebootHasToBringNoNewProblem(t *testing.T) {
 	node := func(all ...finding.Finding) registry.Entry {
-		return registry.Entry{Node: registry.Node{Name: "n1"}, Status: &registry.Status{Compose: project.Judging, Findings: all}}
+		return registry.Entry{Node: registry.Node{Name: "n1"}, Status: &registry.Status{Compose: project.BaseAbility, Findings: all}}
 	}
 	old, fresh := about(finding.Workload, "shop", "web", "front"), about(finding.Workload, "shop", "db", "back")
 	notYet := hides("")

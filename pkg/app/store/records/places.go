@@ -14,17 +14,6 @@ func (m *Cache) Unpaid(group string) datarecord.Group {
 	return datarecord.Unpaid(group, m.Debts[group], m.Places)
 }
 
-// CanPayDebts is false if a node or a replica has release 0.8.0. No receipt would reach the store, so a restored service
-// would not count as back, and would stop when its node is upgraded.
-func (m *Cache) CanPayDebts(node string) bool {
-	for name, can := range m.Live {
-		if can.Compose < project.Recording && (name == node || m.Nodes[name].Replica) {
-			return false
-		}
-	}
-	return true
-}
-
 // PlacesOf returns the records of the services in a revision whose data is on one node, or is owed.
 func (m *Cache) PlacesOf(group string, r rollout.Revision) datarecord.Group {
 	all := datarecord.Group{}
