@@ -129,7 +129,8 @@ func (d *draft) addRoutes(sites []site, common project.Route, hasLogin bool) err
 		route := common
 		route.Host, route.Service, route.Port, route.Upstream = s.host, d.Name, s.port, registered[at].Name
 		route.Container = cmp.Or(d.config.ContainerName, d.request.Group+"-"+d.Name+"-")
-		d.routes = append(d.routes, route.With(project.SiteSettings{Prefix: s.prefix}))
+		route.Prefix = s.prefix
+		d.routes = append(d.routes, route)
 	}
 	return nil
 }

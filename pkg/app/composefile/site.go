@@ -57,17 +57,18 @@ func readSiteOptions(settings map[string]any) (o siteOptions, err error) {
 func (o siteOptions) apply(routes []project.Route) (all []project.Route) {
 	for _, route := range routes {
 		settings := o.SiteSettings
-		settings.Prefix = route.Prefix()
+		settings.Prefix = route.Subpath()
 		settings.StripsPrefix = o.strips && settings.Prefix != ""
 		if !o.strips && !project.HasPrefix(route.Path, settings.Prefix) {
 			route.Path = settings.Prefix
 		}
-		all = append(all, route.With(settings))
+		route.SiteSettings = settings
+		all = append(all, route)
 	}
 	o.Redirect = routes[0].Host
 	for _, host := range o.redirected {
-		route := routes[0].With(o.SiteSettings)
-		route.Host = host
+		route := routes[0]
+		route.Host, route.SiteSettings = host, o.SiteSettings
 		all = append(all, route)
 	}
 	return all

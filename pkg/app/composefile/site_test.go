@@ -26,24 +26,24 @@ func TestTheSettingsOfASite(t *testing.T) {
 	want := project.SiteSettings{Login: project.SiteLogin{User: "team"}, Trusted: []netip.Prefix{netip.MustParsePrefix("192.0.2.0/24"), netip.MustParsePrefix("2001:db8::1/128")}}
 	routes := s.Routes()
 	require.Len(t, routes, 4)
-	require.Equal(t, want, routes[1].Settings())
+	require.Equal(t, want, routes[1].SiteSettings)
 	want.Redirect = "a.example"
-	require.Equal(t, want, routes[2].Settings())
-	require.Equal(t, project.Route{Host: "www.a.example", Service: "web", Port: 80, Upstream: "shop-web", Container: "shop-web-"}, routes[2].Plain())
+	require.Equal(t, want, routes[2].SiteSettings)
+	require.Equal(t, project.Route{Host: "www.a.example", Service: "web", Port: 80, Upstream: "shop-web", Container: "shop-web-", SiteSettings: want}, routes[2])
 	require.Equal(t, "hunter$2 {x}", s.Password())
 	require.Contains(t, s.Hidden, s.Password())
 
 	open, err := readSite(t, names)
 	require.NoError(t, err)
 	require.Equal(t, open.Summary(), s.Summary(), "the settings replace no container")
-	require.Equal(t, open.Routes()[0], open.Routes()[0].Plain())
+	require.Zero(t, open.Routes()[0].SiteSettings)
 
 	s, err = readSite(t, names+`https-auth: {user: team, password: "${PIN}"}`)
 	require.NoError(t, err)
 	require.Equal(t, "0123", s.Password())
 	s, err = readSite(t, names+`https-auth: {user: team, secret: door}`)
 	require.NoError(t, err)
-	require.Equal(t, project.SiteLogin{User: "team", Secret: "door"}, s.Routes()[0].Settings().Login)
+	require.Equal(t, project.SiteLogin{User: "team", Secret: "door"}, s.Routes()[0].Login)
 }
 
 func TestBadSettingsOfASite(t *testing.T) {

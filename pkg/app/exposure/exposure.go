@@ -65,7 +65,7 @@ func guards(s project.Service, all []project.Service) map[project.Port]project.G
 }
 
 func guardOfSite(s project.Service) project.Guard {
-	if slices.ContainsFunc(s.Routes(), func(r project.Route) bool { return r.Settings().Login != project.SiteLogin{} }) {
+	if slices.ContainsFunc(s.Routes(), func(r project.Route) bool { return r.Login != project.SiteLogin{} }) {
 		return project.OfLogin
 	}
 	return project.OfSite

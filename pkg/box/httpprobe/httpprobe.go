@@ -55,7 +55,7 @@ type Response struct {
 // Check requests the page of a route, as the proxy would. It waits for the status until its patience or ctx ends.
 func Check(ctx context.Context, address netip.AddrPort, route project.Route, patience time.Duration) Response {
 	request := "GET " + Target(route) + " HTTP/1.1\r\n"
-	host := cmp.Or(route.Settings().Redirect, route.Host) // the service never gets a name that is redirected
+	host := cmp.Or(route.Redirect, route.Host) // the service never gets a name that is redirected
 	headers := "Host: " + host + "\r\nUser-Agent: " + Mark + "\r\nX-Forwarded-Proto: https\r\nConnection: close\r\n"
 	response := get(ctx, address, request+headers, patience)
 	mayBeTLS := response.Result.IsWrong() || response.Status == http.StatusBadRequest // many servers for TLS send 400 in plain text

@@ -75,7 +75,7 @@ func TestTheStatusIsThatOfTheFinalResponseForTheRoutesPath(t *testing.T) {
 		require.NoError(t, err)
 		require.Equal(t, want, status)
 	}
-	www := project.Route{Host: "www.shop.test"}.With(project.SiteSettings{Redirect: "shop.test"})
+	www := project.Route{Host: "www.shop.test", SiteSettings: project.SiteSettings{Redirect: "shop.test"}}
 	require.Equal(t, Response{Plausible, 404}, Check(t.Context(), netip.MustParseAddrPort(container.Listener.Addr().String()), www, Patient))
 	proxy.Close()
 	_, err := Visit(t.Context(), proxy.Listener.Addr().String(), project.Route{Host: "shop.test"}, "")

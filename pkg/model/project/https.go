@@ -7,12 +7,14 @@ import (
 	"errors"
 	"fmt"
 	"net/netip"
+	"reflect"
 	"slices"
 	"strings"
 	"time"
 
 	"golang.org/x/net/idna"
 
+	"github.com/corebox-os/corebox/pkg/model/codec"
 	"github.com/corebox-os/corebox/pkg/model/labels"
 )
 
@@ -41,17 +43,31 @@ type Route struct {
 	Service string `json:"service"`
 	Port    uint16 `json:"port"` // in the container
 	// Upstream is the name under which that port is registered. Container is the name of the service's containers, without their numbers.
-	// Both also carry the SiteSettings; see Plain.
 	Upstream    string `json:"upstream"`
 	Container   string `json:"container"`
 	Certificate string `json:"certificate,omitempty"` // the name of a secret that takes the place of ACME
 	// Path is the page that shows whether the site works, as the service sees it, or "" for /. IsUnchecked says that none does.
 	Path        string `json:"path,omitempty"`
 	IsUnchecked bool   `json:"unchecked,omitempty"`
+	SiteSettings
+	// NeedsLogin keeps a route without a Login from being served, as when its domain has a password.
+	NeedsLogin bool `json:"needsLogin,omitempty"`
+	// Unreadable has the stored text of invalid settings. The route then has none, and its site is closed.
+	Unreadable json.RawMessage `json:"unreadable,omitempty"`
+	Unknown    codec.Unknown   `json:",embed"`
 }
 
 // Routes returns nil for most services.
-func (s Service) Routes() []Route { return get[[]Route](s, RoutesKey) }
+func (s Service) Routes() []Route {
+	routes := get[[]Route](s, RoutesKey)
+	for i := range routes {
+		routes[i].Unknown = nil // the password
+	}
+	return routes
+}
+
+// Equal reports whether all fields are the same.
+func (r Route) Equal(other Route) bool { return reflect.DeepEqual(r, other) }
 
 // CheckHost accepts a DNS name in lower case. That keeps wildcards and Caddy's placeholders out of its config.
 func CheckHost(host string) error {

@@ -7,17 +7,10 @@ import (
 	"strings"
 )
 
-// This file has the routes that share a domain by path.
-//
-// Earlier releases take the first route of a domain for all of it. So in a revision EVERY route of such a domain has a Prefix
-// in its settings, for which release 0.7.0 responds with 503, and a Container that begins with sharedPrefix, for which no
-// earlier release finds a container. The domain keeps its certificate and its owner there.
+// This file has the routes that share a domain by path. In a revision EVERY route of such a domain has a Prefix.
 
-const (
-	sharedPrefix = "paths:"
-	// RootPrefix is the Prefix of the route that gets what no other route of its domain gets.
-	RootPrefix = "/"
-)
+// RootPrefix is the Prefix of the route that gets what no other route of its domain gets.
+const RootPrefix = "/"
 
 // CheckPrefix accepts a path that has one spelling, and that means nothing to Caddy's placeholders.
 func CheckPrefix(prefix string) error {
@@ -38,16 +31,16 @@ func HasPrefix(path, prefix string) bool {
 	return strings.HasPrefix(path+"/", prefix+"/")
 }
 
-// Prefix returns the path below which the route gets the requests for its domain, or "" for the root.
-func (r Route) Prefix() string { return strings.TrimSuffix(r.Settings().Prefix, "/") }
+// Subpath returns the path below which the route gets the requests for its domain, or "" for the root.
+func (r Route) Subpath() string { return strings.TrimSuffix(r.Prefix, "/") }
 
-// Name identifies a route in plans, reports and findings. It is the domain, followed by the Prefix.
-func (r Route) Name() string { return r.Host + r.Prefix() }
+// Name identifies a route in plans, reports and findings. It is the domain, followed by the Subpath.
+func (r Route) Name() string { return r.Host + r.Subpath() }
 
 // Page returns Path as a visitor has to request it.
 func (r Route) Page() string {
-	if r.Settings().StripsPrefix {
-		return r.Prefix() + r.Path
+	if r.StripsPrefix {
+		return r.Subpath() + r.Path
 	}
 	return r.Path
 }
@@ -60,20 +53,20 @@ func (r Route) URL() string { return "https://" + r.Host + r.Page() }
 func JoinRoutes(routes []Route) []Route {
 	joined := slices.Clone(routes)
 	for i, route := range routes {
-		settings, isShared := route.Settings(), false
+		isShared := false
 		for _, other := range routes {
 			if other.Host != route.Host {
 				continue
 			}
-			isShared = isShared || other.Prefix() != ""
+			isShared = isShared || other.Subpath() != ""
 			route.Certificate = cmp.Or(route.Certificate, other.Certificate)
-			if len(settings.Trusted) == 0 {
-				settings.Trusted = other.Settings().Trusted
+			if len(route.Trusted) == 0 {
+				route.Trusted = other.Trusted
 			}
 		}
 		if isShared && route.CheckSettings() == nil {
-			settings.Prefix = cmp.Or(settings.Prefix, RootPrefix)
-			joined[i] = route.With(settings)
+			route.Prefix = cmp.Or(route.Prefix, RootPrefix)
+			joined[i] = route
 		}
 	}
 	return joined
@@ -95,22 +88,21 @@ func (r Route) CheckBeside(other Route) error {
 	if r.Host != other.Host {
 		return nil
 	}
-	ours, theirs := r.Settings(), other.Settings()
 	differ := func(key string) error {
 		return fmt.Errorf("services %s and %s share %s, and differ in %s, which holds for all paths of a domain; set it in one of them", other.Service, r.Service, r.Host, key)
 	}
 	switch {
 	case r.Name() == other.Name():
 		return fmt.Errorf("the project has the name %s twice; give it to one service and one port, or add a path as in %[1]s/api", r.Name())
-	case ours.Redirect != "", theirs.Redirect != "":
+	case r.Redirect != "", other.Redirect != "":
 		return fmt.Errorf("%s is in https-redirect, so it cannot have a route by path", r.Host)
-	case ours.Prefix == "", theirs.Prefix == "":
+	case r.Prefix == "", other.Prefix == "":
 		return fmt.Errorf("the routes of %s are invalid", r.Host)
 	case r.Certificate != other.Certificate:
 		return differ("certificate")
-	case !slices.Equal(ours.Trusted, theirs.Trusted):
+	case !slices.Equal(r.Trusted, other.Trusted):
 		return differ("https-trusted-proxies")
-	case r.IsLocked() && other.IsLocked() && ours.Login != theirs.Login:
+	case r.IsLocked() && other.IsLocked() && r.Login != other.Login:
 		return differ("https-auth")
 	}
 	return cmp.Or(r.checkPageBeside(other), other.checkPageBeside(r))
@@ -118,7 +110,7 @@ func (r Route) CheckBeside(other Route) error {
 
 // checkPageBeside refuses a check whose requests another service would get.
 func (r Route) checkPageBeside(other Route) error {
-	isTaken := len(other.Prefix()) > len(r.Prefix()) && HasPrefix(r.Page(), other.Prefix())
+	isTaken := len(other.Subpath()) > len(r.Subpath()) && HasPrefix(r.Page(), other.Subpath())
 	if isTaken && r.Service != other.Service {
 		return fmt.Errorf("the https-check of service %s is %s, which leads to service %s; choose another path", r.Service, r.URL(), other.Service)
 	}

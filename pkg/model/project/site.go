@@ -8,17 +8,11 @@ import (
 	"slices"
 	"strings"
 	"unicode"
+
+	"github.com/corebox-os/corebox/pkg/model/codec"
 )
 
-// This file has the settings of a site that release 0.6.0 does not know. Its clients and coordinators drop unknown fields
-// of a Route, so the settings are inside of two strings that they copy:
-//
-//   - Upstream is followed by a space and the SiteSettings in JSON. A proxy of 0.6.0 finds containers without that name.
-//   - Container begins with lockPrefix if the site has a password. No container has such a name, so a proxy of 0.6.0
-//     keeps the site's name and certificate, and forwards nothing.
-
 const (
-	lockPrefix = "locked:"
 	// MaxTrusted is how many ranges of trusted proxies a service may have.
 	MaxTrusted = 32
 	// maxPassword is the limit of bcrypt, in bytes.
@@ -48,61 +42,16 @@ type SiteLogin struct {
 	ID string `json:"id,omitempty"`
 }
 
-// IsLocked reports whether the route's service has a password.
-func (r Route) IsLocked() bool { return strings.HasPrefix(r.Container, lockPrefix) }
-
-// Locked returns a copy of the route that is never served without a password, even if it has no Login.
-func (r Route) Locked() Route {
-	r.Container = lockPrefix + strings.TrimPrefix(r.Container, lockPrefix)
-	return r
-}
-
-// Plain returns the route without settings. Only then are Upstream and Container names.
-func (r Route) Plain() Route {
-	r.Upstream, _, _ = strings.Cut(r.Upstream, " ")
-	r.Container = strings.TrimPrefix(strings.TrimPrefix(r.Container, lockPrefix), sharedPrefix)
-	return r
-}
-
-// With returns the route with other settings.
-func (r Route) With(s SiteSettings) Route {
-	r = r.Plain()
-	if text, _ := json.Marshal(s); string(text) != "{}" { // no field can fail
-		r.Upstream += " " + string(text)
-	}
-	if s.Prefix != "" {
-		r.Container = sharedPrefix + r.Container
-	}
-	if s.Login != (SiteLogin{}) {
-		r = r.Locked()
-	}
-	return r
-}
-
-// Settings returns none if CheckSettings fails.
-func (r Route) Settings() SiteSettings {
-	s, _ := r.parseSettings()
-	return s
-}
+// IsLocked reports whether the route is never served without a password.
+func (r Route) IsLocked() bool { return r.NeedsLogin || r.Login != SiteLogin{} }
 
 // CheckSettings refuses the settings that the reader would not have written. A deployer can store any settings.
 func (r Route) CheckSettings() error {
-	_, err := r.parseSettings()
-	return err
-}
-
-func (r Route) parseSettings() (s SiteSettings, err error) {
-	_, text, hasSettings := strings.Cut(r.Upstream, " ")
-	isShared := strings.HasPrefix(strings.TrimPrefix(r.Container, lockPrefix), sharedPrefix)
-	if !hasSettings && !isShared {
-		return s, nil
+	isReadable := r.Unreadable == nil && !strings.Contains(r.Upstream, " ")
+	if !isReadable || !r.isValid() || codec.CheckNeeds(r.Unknown) != nil {
+		return fmt.Errorf("the settings of %s are invalid, or from a later release", r.Host)
 	}
-	decoder := json.NewDecoder(strings.NewReader(text))
-	decoder.DisallowUnknownFields()
-	if decoder.Decode(&s) != nil || !s.isValid() || s.Login != (SiteLogin{}) && !r.IsLocked() || isShared != (s.Prefix != "") {
-		return SiteSettings{}, fmt.Errorf("the settings of %s are invalid, or from a later release", r.Host)
-	}
-	return s, nil
+	return nil
 }
 
 func (s SiteSettings) isValid() bool {
@@ -140,18 +89,17 @@ func PasswordInSecret(value []byte) (string, error) {
 	return password, CheckPassword(password)
 }
 
-// A privateRoute is a Route in a Definition. The password is below RoutesKey, because every release knows that this key
-// changes no container. As bytes it is in base64, which Compose does not interpolate.
-type privateRoute struct {
-	Route
+// A sitePassword is a further key of each Route in a Definition. As bytes it is in base64, which Compose does not interpolate.
+type sitePassword struct {
 	Password []byte `json:"password,omitempty"`
 }
 
 // EncodeRoutes returns the value of RoutesKey. password is "" unless the project itself has one.
 func EncodeRoutes(routes []Route, password string) json.RawMessage {
-	var all []privateRoute
+	var all []Route
 	for _, r := range routes {
-		all = append(all, privateRoute{r, []byte(password)})
+		r.Unknown = codec.Unknown(encode(sitePassword{[]byte(password)}))
+		all = append(all, r)
 	}
 	text, _ := json.Marshal(all) // no field can fail
 	return text
@@ -159,7 +107,7 @@ func EncodeRoutes(routes []Route, password string) json.RawMessage {
 
 // Password returns the password of the service's sites, or "" if they have none or a secret has it.
 func (s Service) Password() string {
-	var all []privateRoute
+	var all []sitePassword
 	if json.Unmarshal(s.Definition.keys[RoutesKey], &all) != nil || len(all) == 0 {
 		return ""
 	}
@@ -172,10 +120,8 @@ func (s Service) WithPasswordID(hash func([]byte) string) Service {
 	if password == "" {
 		return s
 	}
-	for i, r := range routes {
-		settings := r.Settings()
-		settings.Login.ID = hash([]byte("password " + password))
-		routes[i] = r.With(settings)
+	for i := range routes {
+		routes[i].Login.ID = hash([]byte("password " + password))
 	}
 	return s.WithRoutes(routes, password)
 }

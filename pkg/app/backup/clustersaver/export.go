@@ -244,7 +244,7 @@ func (e *export) readGroup(ctx context.Context, name string, r rollout.Revision)
 		}
 	}
 	for _, route := range r.Routes {
-		if id := route.Settings().Login.ID; id != "" {
+		if id := route.Login.ID; id != "" {
 			g.Passwords[id], err = e.get(ctx, keys.Password(name, id)) // without it the site stays locked
 		}
 		if err != nil {

@@ -91,7 +91,7 @@ func (f *fixture) deploy(name string) string {
 	digest := fmt.Sprintf("%x", sha256.Sum256([]byte(name)))
 	require.NoError(f.t, blobstore.Write(blobstore.Store{Root: f.Root}.File(name, digest), digest, strings.NewReader(name)))
 	m := project.Manifest{Compose: project.Format, Source: "source", Services: []project.Entry{{DefinitionID: "web", Blobs: []string{digest}}}}
-	route := project.Route{Host: "shop.test"}.With(project.SiteSettings{Login: project.SiteLogin{User: "me", ID: "id"}})
+	route := project.Route{Host: "shop.test", SiteSettings: project.SiteSettings{Login: project.SiteLogin{User: "me", ID: "id"}}}
 	stable, failed := rollout.Revision{Number: 1, Digest: "good", Routes: []project.Route{route}}, rollout.Revision{Number: 2, Digest: "bad"}
 	f.put(keys.Document(name, "good"), string(m.Encode()))
 	f.put(keys.Document(name, "bad"), forbidden)

@@ -78,7 +78,7 @@ func secretUsers(applications []plan.State, secret string) (users []SecretUser) 
 		}
 	}
 	needsIt := func(route project.Route) bool {
-		return route.Certificate == secret || route.Settings().Login.Secret == secret
+		return route.Certificate == secret || route.Login.Secret == secret
 	}
 	for _, a := range applications {
 		for _, route := range a.Revision.Routes {

@@ -122,7 +122,7 @@ func CheckCertificateSecret(ctx context.Context, store clientv3.KV, name string,
 			switch name {
 			case route.Certificate:
 				err = route.CheckCertificate(value)
-			case route.Settings().Login.Secret:
+			case route.Login.Secret:
 				_, err = project.PasswordInSecret(value)
 			}
 			if err != nil {

@@ -3,6 +3,7 @@ package catalog
 import (
 	"context"
 	"fmt"
+	"reflect"
 	"slices"
 
 	clientv3 "go.etcd.io/etcd/client/v3"
@@ -10,7 +11,6 @@ import (
 
 	"github.com/corebox-os/corebox/pkg/app/rollout"
 	"github.com/corebox-os/corebox/pkg/app/store/keys"
-	"github.com/corebox-os/corebox/pkg/app/store/records"
 	"github.com/corebox-os/corebox/pkg/model/project"
 )
 
@@ -23,7 +23,8 @@ func (c *Catalog) checkSettings(ctx context.Context, d Draft) error {
 	}
 	for _, route := range d.Routes {
 		hasItsSettings := func(old project.Route) bool {
-			return old.Host == route.Host && records.IsSameRoute(old, old.With(route.Settings()))
+			old.IsOpened = route.IsOpened // which is no setting of the owner
+			return old.Host == route.Host && reflect.DeepEqual(old.SiteSettings, route.SiteSettings)
 		}
 		if slices.ContainsFunc(c.InEffect(d.Group).Routes, hasItsSettings) {
 			continue
@@ -50,7 +51,6 @@ func (c *Catalog) checkNewProxies(ctx context.Context, d Draft) error {
 }
 
 func (c *Catalog) checkProxiesFor(ctx context.Context, route project.Route, proxies []string) error {
-	settings := route.Settings()
 	if !route.IsLocked() || len(proxies) == 0 {
 		return nil
 	}
@@ -59,15 +59,15 @@ func (c *Catalog) checkProxiesFor(ctx context.Context, route project.Route, prox
 			return fmt.Errorf("the proxy on %s is down, and cannot learn the password of %s; start that node, or move the proxy with 'appctl https --node NODE'", node, route.Host)
 		}
 	}
-	if settings.Login.Secret == "" {
+	if route.Login.Secret == "" {
 		return nil
 	}
-	value, err := c.secretOfProxies(ctx, settings.Login.Secret, proxies)
+	value, err := c.secretOfProxies(ctx, route.Login.Secret, proxies)
 	if err == nil && value != nil {
 		_, err = project.PasswordInSecret(value)
 	}
 	if err != nil {
-		return fmt.Errorf("service %s needs the secret %s with its password: %w", route.Service, settings.Login.Secret, err)
+		return fmt.Errorf("service %s needs the secret %s with its password: %w", route.Service, route.Login.Secret, err)
 	}
 	return nil
 }
@@ -91,7 +91,7 @@ func (c *Catalog) passwordWrites(ctx context.Context, d Draft, all, kept []rollo
 	passwords := map[string]string{} // a transaction may write a key only once
 	for _, s := range services {
 		if password := s.Password(); password != "" {
-			passwords[s.Routes()[0].Settings().Login.ID] = password
+			passwords[s.Routes()[0].Login.ID] = password
 		}
 	}
 	for id, password := range passwords {
@@ -107,7 +107,7 @@ func (c *Catalog) passwordWrites(ctx context.Context, d Draft, all, kept []rollo
 func passwordIDs(revisions []rollout.Revision) (ids []string) {
 	for _, r := range revisions {
 		for _, route := range r.Routes {
-			if id := route.Settings().Login.ID; id != "" && !slices.Contains(ids, id) {
+			if id := route.Login.ID; id != "" && !slices.Contains(ids, id) {
 				ids = append(ids, id)
 			}
 		}

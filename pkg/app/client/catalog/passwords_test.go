@@ -18,7 +18,7 @@ import (
 )
 
 func siteWith(settings project.SiteSettings, password string) project.Service {
-	routes := []project.Route{project.Route{Host: "shop.test", Service: "web"}.With(settings)}
+	routes := []project.Route{{Host: "shop.test", Service: "web", SiteSettings: settings}}
 	return project.Service{Name: "web", Definition: project.NewDefinition(map[string]json.RawMessage{project.RoutesKey: project.EncodeRoutes(routes, password)})}
 }
 
@@ -39,7 +39,7 @@ func TestTheStoreHasTheHashesOfTheKeptRevisions(t *testing.T) {
 	f.must(f.setProject(siteWith(login, "hunter2")))
 	first := hashes()
 	require.NoError(t, bcrypt.CompareHashAndPassword(first.Kvs[0].Value, []byte("hunter2")))
-	require.Equal(t, keys.Password("shop", f.open().Groups["shop"].Latest().Routes[0].Settings().Login.ID), string(first.Kvs[0].Key))
+	require.Equal(t, keys.Password("shop", f.open().Groups["shop"].Latest().Routes[0].Login.ID), string(first.Kvs[0].Key))
 	f.must(f.setProject(siteWith(login, "hunter2")))
 	require.Equal(t, first.Kvs, hashes().Kvs)
 

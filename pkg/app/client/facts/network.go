@@ -29,7 +29,7 @@ func (r *Reader) readNetwork(c *Change) {
 func (r *Reader) upstreamsOf(group string) (all []plan.Upstream) {
 	revision := r.Catalog.InEffect(group)
 	for _, route := range revision.Routes {
-		isForwarded := route.Settings().Redirect == "" && !slices.Contains(revision.Stopped, route.Service)
+		isForwarded := route.Redirect == "" && !slices.Contains(revision.Stopped, route.Service)
 		for _, service := range revision.Services {
 			if service.Name == route.Service && isForwarded {
 				all = append(all, plan.Upstream{Host: route.Name(), Nodes: r.Catalog.NodesFor(revision.Selector, service)})

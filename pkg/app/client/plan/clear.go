@@ -38,7 +38,7 @@ func risksOfClearTraffic(f Facts) (all []Risk) {
 			all = append(all, Risk{Kind: TrafficInClear, Service: s.Name, Detail: hop})
 		}
 		for _, route := range s.Routes() {
-			if route.Settings().Redirect == "" {
+			if route.Redirect == "" {
 				upstreams = append(upstreams, Upstream{route.Name(), s.Nodes})
 			}
 		}

@@ -148,7 +148,7 @@ func differences(old, now project.Service) []string {
 }
 
 func isWrittenAlike(a, b project.Route) bool {
-	return reflect.DeepEqual(a.Settings(), b.Settings()) && a.Host == b.Host && a.Port == b.Port && a.Certificate == b.Certificate && a.Path == b.Path && a.IsUnchecked == b.IsUnchecked
+	return reflect.DeepEqual(a.SiteSettings, b.SiteSettings) && a.Host == b.Host && a.Port == b.Port && a.Certificate == b.Certificate && a.Path == b.Path && a.IsUnchecked == b.IsUnchecked
 }
 
 // emptied finds what a missing line of .env does.

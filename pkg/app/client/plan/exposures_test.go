@@ -32,7 +32,7 @@ func TestExposuresCloseAndOpenOnlyWithConsent(t *testing.T) {
 		return deployed(t, service("web", "1", append(more, project.RoutesKey, routes, "ports", ports)...))
 	}
 	oldSite, newSite := siteWith(), siteWith("labels", `{"`+privateport.SitesLabel+`": "80"}`)
-	route := project.Route{Host: "a.test", Port: 80}.With(project.SiteSettings{Login: project.SiteLogin{User: "ann", Secret: "word"}})
+	route := project.Route{Host: "a.test", Port: 80, SiteSettings: project.SiteSettings{Login: project.SiteLogin{User: "ann", Secret: "word"}}}
 	oldLogin := service("web", "1", "ports", `[{"target": 80, "published": "8080", "protocol": "tcp"}]`)
 	oldLogin.Service = oldLogin.WithRoutes([]project.Route{route}, "").WithEgress(oldLogin.DefaultEgress())
 	newLogin := deployed(t, oldLogin)

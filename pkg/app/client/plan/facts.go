@@ -173,7 +173,7 @@ func (s State) routes() (all []project.Route) {
 	isLocked := project.LockedDomains(all)
 	for i, route := range all {
 		if isLocked[route.Host] {
-			all[i] = route.Locked()
+			all[i].NeedsLogin = true
 		}
 	}
 	return all

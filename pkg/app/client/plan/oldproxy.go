@@ -70,7 +70,7 @@ func (f Facts) oldRoutes() (wanted, told oldRoutes) {
 func (all oldRoutes) guardsOf(ours project.Route, s State, service string) (guards []proxyGuard) {
 	routes := all[service]
 	isSameHost := func(old oldproxy.Route) bool { return old.Host == ours.Host }
-	isSamePlace := func(old oldproxy.Route) bool { return isSameHost(old) && old.Path == ours.Prefix() }
+	isSamePlace := func(old oldproxy.Route) bool { return isSameHost(old) && old.Path == ours.Subpath() }
 	for name, others := range all {
 		_, stays := s.Find(name)
 		switch {
@@ -94,7 +94,7 @@ func (all oldRoutes) guardsOf(ours project.Route, s State, service string) (guar
 			}
 		}
 	}
-	covers := func(old oldproxy.Route) bool { return old.Strips || project.HasPrefix(ours.Prefix(), old.Path) }
+	covers := func(old oldproxy.Route) bool { return old.Strips || project.HasPrefix(ours.Subpath(), old.Path) }
 	if len(served) > 0 && !slices.ContainsFunc(served, covers) { // visitors have reached only a part of the service
 		guards = append(guards, proxyGuard{served[0].Proxy, oldproxy.Guard{Kind: oldproxy.Condition, Name: "limit to the path " + served[0].Path}})
 	}
@@ -111,7 +111,7 @@ func (all oldRoutes) lapses(s State) (risks []Risk) {
 	kinds := map[oldproxy.GuardKind]Kind{oldproxy.Password: OldPasswordLapses, oldproxy.Filter: OldFilterLapses, oldproxy.Condition: OldGuardMayLapse, oldproxy.Unseen: OldGuardMayLapse}
 	for _, service := range s.Services {
 		for _, ours := range service.Routes() {
-			if ours.Settings().Redirect != "" {
+			if ours.Redirect != "" {
 				continue
 			}
 			for _, g := range all.guardsOf(ours, s, service.Name) {
@@ -217,9 +217,9 @@ func hasSettings(state State, s Service, settings oldproxy.Settings) bool {
 	var sites, redirected []string
 	for _, r := range s.Routes() {
 		switch {
-		case r.Settings().Redirect != "":
+		case r.Redirect != "":
 			redirected = append(redirected, r.Host)
-		case r.Prefix() != "" && r.Settings().StripsPrefix != settings.Strips:
+		case r.Subpath() != "" && r.StripsPrefix != settings.Strips:
 		case settings.User == "" || state.locks(r.Host):
 			sites = append(sites, fmt.Sprintf("%s:%d", r.Name(), r.Port), r.Name()+":PORT")
 		}

@@ -14,13 +14,15 @@ const staffLabels = `{"traefik.http.routers.a.rule": "Host(\"a.test\")", "traefi
 	"traefik.http.services.a.loadbalancer.server.port": "80", "traefik.http.middlewares.staff.basicauth.users": "ann:hash"}`
 
 func (s Service) serving(host, user string) Service {
-	route := project.Route{Host: host, Service: s.Name, Port: 80}.With(project.SiteSettings{Login: project.SiteLogin{User: user}})
+	route := project.Route{Host: host, Service: s.Name, Port: 80, SiteSettings: project.SiteSettings{Login: project.SiteLogin{User: user}}}
 	s.Service = s.WithRoutes([]project.Route{route}, "")
 	return s
 }
 
 func (s Service) below(prefix string, strips bool) Service {
-	s.Service = s.WithRoutes([]project.Route{s.Routes()[0].With(project.SiteSettings{Prefix: prefix, StripsPrefix: strips})}, "")
+	route := s.Routes()[0]
+	route.SiteSettings = project.SiteSettings{Prefix: prefix, StripsPrefix: strips}
+	s.Service = s.WithRoutes([]project.Route{route}, "")
 	return s
 }
 

@@ -12,7 +12,7 @@ func TestAPlanSaysThatAPasswordComesOrGoes(t *testing.T) {
 	web := func(host, password string) []Service {
 		route := project.Route{Host: host, Service: "web"}
 		if password != "" {
-			route = route.With(project.SiteSettings{Login: project.SiteLogin{User: "team"}})
+			route.SiteSettings = project.SiteSettings{Login: project.SiteLogin{User: "team"}}
 		}
 		s := service("web", "1", project.RoutesKey, string(project.EncodeRoutes([]project.Route{route}, password)))
 		s.Service = s.WithPasswordID(func(text []byte) string { return string(text) })

@@ -10,7 +10,7 @@ import (
 
 func TestThePlanNamesEachPath(t *testing.T) {
 	serving := func(name string, settings project.SiteSettings) Service {
-		route := project.Route{Host: "a.test", Service: name}.With(settings)
+		route := project.Route{Host: "a.test", Service: name, SiteSettings: settings}
 		return service(name, "1", project.RoutesKey, string(project.EncodeRoutes([]project.Route{route}, "")))
 	}
 	open, locked := serving("web", project.SiteSettings{}), serving("web", project.SiteSettings{Login: project.SiteLogin{User: "team"}})

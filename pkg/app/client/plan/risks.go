@@ -175,7 +175,7 @@ func risksOfDomains(f Facts) (all []Risk) {
 		now, _ := f.Now.Find(wanted.Name)
 		for _, route := range wanted.Routes() {
 			if isLocked[route.Host] {
-				route = route.Locked()
+				route.NeedsLogin = true
 			}
 			if losesPassword(f.last(), route) {
 				all = append(all, Risk{Kind: PasswordGoes, Service: wanted.Name, Object: route.Name()})
@@ -193,7 +193,7 @@ func risksOfDomains(f Facts) (all []Risk) {
 
 // losesPassword reports whether a route serves everybody, although its domain or its service has had a password.
 func losesPassword(before State, route project.Route) bool {
-	if route.IsLocked() || route.Settings().Redirect != "" {
+	if route.IsLocked() || route.Redirect != "" {
 		return false
 	}
 	covers := func(old project.Route) bool {

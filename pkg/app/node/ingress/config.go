@@ -69,7 +69,7 @@ func handlersOf(s site, proxy object) (all []object) {
 	}
 	all = append(all, describeVisitor(s, proxy)...)
 	if s.settings.StripsPrefix {
-		all = append(all, stripPrefix(s.Prefix()))
+		all = append(all, stripPrefix(s.Subpath()))
 	}
 	return append(all, unavailableAfterWaiting(repeatOnce(proxy)))
 }
@@ -150,7 +150,7 @@ func fail(status string) object {
 func forwardWithoutNoded(s site) object {
 	clusterDNS := hostport.Resolver().String()
 	sources := []object{lookupSite(s)}
-	if upstream := s.Plain().Upstream; registry.CheckName(upstream) == nil { // a deployer has chosen it
+	if upstream := s.Upstream; registry.CheckName(upstream) == nil { // a deployer has chosen it
 		sources = append(sources, lookup("_"+upstream+"._tcp.service.corebox.", clusterDNS))
 	}
 	o := forward(s)

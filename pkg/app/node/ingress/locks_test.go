@@ -11,7 +11,7 @@ import (
 )
 
 func TestWhichRoutesALockCovers(t *testing.T) {
-	locked := project.Route{Host: "shop.test", Service: "web"}.Locked()
+	locked := project.Route{Host: "shop.test", Service: "web", NeedsLogin: true}
 	revisions := []revision{{rollout.Revision{Routes: []project.Route{locked}}, "shop"}}
 	for name, c := range map[string]struct {
 		group string

@@ -2,6 +2,8 @@ package ingress
 
 import (
 	"context"
+	"encoding/json"
+	"fmt"
 	"net/netip"
 	"os"
 	"path/filepath"
@@ -30,7 +32,7 @@ func (r *recordedResponse) WriteMsg(m *dns.Msg) error {
 }
 
 func shopRoute(host string, login project.SiteLogin) project.Route {
-	return project.Route{Host: host, Service: "web", Upstream: "shop-web", Container: "shop-web-"}.With(project.SiteSettings{Login: login})
+	return project.Route{Host: host, Service: "web", Upstream: "shop-web", Container: "shop-web-", SiteSettings: project.SiteSettings{Login: login}}
 }
 
 // changing returns a proxy that sees a rollout from one route to another, and a container on the port 62000.
@@ -57,7 +59,7 @@ func TestASiteIsLockedWhileEitherRevisionHasAPassword(t *testing.T) {
 				return response.port
 			}
 			sites, _, _ := v.sites("n1")
-			wantsLock := routes[0] != routes[1]
+			wantsLock := !routes[0].Equal(routes[1])
 			require.Equal(t, wantsLock, sites[0].settings.Login == login, routes)
 			require.Equal(t, wantsLock, resolve("shop.test") == nowhere().Port(), "a config without the password")
 			require.EqualValues(t, 62000, resolve(lockedLabel+"shop.test"))
@@ -115,7 +117,9 @@ func TestACaddyThatMissesAPasswordDoesNotResume(t *testing.T) {
 
 func TestADeployersSettingsCloseOnlyItsOwnSite(t *testing.T) {
 	for _, settings := range []string{`{"redirect":"{env.HOME}.test"}`, `{"login":{"user":"{env.HOME}"}}`, `{"trusted":[""]}`, `{"trusted":["{env.HOME}"]}`, `{"later":1}`} {
-		route := project.Route{Host: "shop.test", Upstream: "web " + settings}.Locked()
+		var route project.Route
+		stored := fmt.Sprintf(`{"host":"shop.test","upstream":%q,"container":"locked:web-"}`, "web "+settings)
+		require.NoError(t, json.Unmarshal([]byte(stored), &route))
 		sites, _, _ := changing(route, route, rollout.Rolling).cluster.sites("n1")
 		require.Equal(t, []object{respond(503)}, handlersOf(sites[0], forward(sites[0])), settings)
 	}
@@ -135,7 +139,8 @@ func TestANameMayLeadToATrustedProxy(t *testing.T) {
 }
 
 func TestASiteWhosePasswordRelease060HasDroppedStaysClosed(t *testing.T) {
-	route := shopRoute("shop.test", project.SiteLogin{}).Locked()
+	route := shopRoute("shop.test", project.SiteLogin{})
+	route.NeedsLogin = true
 	p := changing(route, route, rollout.Rolling)
 	sites, _, _ := p.cluster.sites("n1")
 	p.findHashes(t.Context(), sites)

@@ -37,7 +37,7 @@ func joinPaths(routes []site) (sites []site) {
 // siteOf takes the routes of one domain.
 func siteOf(paths []site) site {
 	s := paths[0]
-	if len(paths) == 1 && s.Prefix() == "" {
+	if len(paths) == 1 && s.Subpath() == "" {
 		return s
 	}
 	s.settings.Redirect = "" // during a rollout, the root of another revision may have one
@@ -49,7 +49,7 @@ func siteOf(paths []site) site {
 		}
 	}
 	s.paths = paths
-	slices.SortStableFunc(s.paths, func(a, b site) int { return len(b.Prefix()) - len(a.Prefix()) })
+	slices.SortStableFunc(s.paths, func(a, b site) int { return len(b.Subpath()) - len(a.Subpath()) })
 	return s
 }
 
@@ -74,11 +74,11 @@ func caddyRoutes(s site, handler func(site) object) (all []object) {
 	host := []string{s.Host}
 	for _, route := range s.routes() {
 		handlers := handlersOf(route, handler(route))
-		if route.Prefix() == "" {
+		if route.Subpath() == "" {
 			return append(all, object{"match": []object{{"host": host}}, "handle": handlers})
 		}
-		asSent := object{"{http.request.uri}": object{"pattern": spellings(route.Prefix()) + `(?:[/?]|$)`}}
-		resolved := object{"pattern": "^" + regexp.QuoteMeta(route.Prefix()) + "(?:/|$)"}
+		asSent := object{"{http.request.uri}": object{"pattern": spellings(route.Subpath()) + `(?:[/?]|$)`}}
+		resolved := object{"pattern": "^" + regexp.QuoteMeta(route.Subpath()) + "(?:/|$)"}
 		both := []object{{"host": host, "vars_regexp": asSent, "path_regexp": resolved}}
 		either := []object{{"host": host, "vars_regexp": asSent}, {"host": host, "path_regexp": resolved}}
 		all = append(all, object{"match": both, "handle": handlers}, object{"match": either, "handle": []object{respond(http.StatusBadRequest)}})
@@ -110,7 +110,7 @@ func stripPrefix(prefix string) object {
 
 // labelOf returns a route's name in a request to the resolver. A prefix does not fit into a DNS name.
 func labelOf(route project.Route) string {
-	if route.Prefix() == "" {
+	if route.Subpath() == "" {
 		return route.Host
 	}
 	return fmt.Sprintf("_%.16x", sha256.Sum256([]byte(route.Name())))

@@ -13,7 +13,7 @@ import (
 )
 
 func routeTo(name, host string, settings project.SiteSettings) project.Route {
-	return project.Route{Host: host, Service: name, Port: 80, Container: name + "-"}.With(settings)
+	return project.Route{Host: host, Service: name, Port: 80, Container: name + "-", SiteSettings: settings}
 }
 
 // viewOf returns a view of one group. The container of the service of routes[i] has the port i+1.

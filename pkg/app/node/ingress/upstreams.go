@@ -165,7 +165,6 @@ func (v *view) addressFor(node string) netip.Addr {
 
 // isBehind prefers the port to the registered name, which the next revision may give to another port.
 func isBehind(route project.Route, i service.Instance) bool {
-	route = route.Plain()
 	name, _, _ := strings.Cut(i.ID, ":")
 	if id, rest, _ := strings.Cut(name, "_"); len(id) == shortID && strings.Trim(id, "0123456789abcdef") == "" {
 		name = rest // Compose has named it after the container that it replaces

@@ -130,7 +130,7 @@ func (v *view) isSettled(route project.Route) bool {
 	v.mu.Lock()
 	defer v.mu.Unlock()
 	for name, state := range v.rollouts {
-		if stable, _ := v.groups[name].Find(state.Stable.Number); slices.Contains(stable.Routes, route) {
+		if stable, _ := v.groups[name].Find(state.Stable.Number); slices.ContainsFunc(stable.Routes, route.Equal) {
 			return state.Goal().Number == stable.Number && state.Phase != rollout.Reverting
 		}
 	}
@@ -205,9 +205,9 @@ func (v *view) sites(node string) (sites []site, members []member, isKnown bool)
 				continue
 			}
 			s := site{Route: route, group: r.group, isStopped: slices.Contains(r.Stopped, route.Service), refusal: refusal}
-			s.settings, s.closed = route.Settings(), route.CheckSettings()
+			s.settings, s.closed = route.SiteSettings, route.CheckSettings()
 			lock, isLocked := lockOf(revisions, r.group, route)
-			s.isLocked, s.settings.Login = isLocked, lock.Settings().Login
+			s.isLocked, s.settings.Login = isLocked, lock.Login
 			sites = append(sites, s)
 		}
 	}

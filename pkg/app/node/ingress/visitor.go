@@ -54,7 +54,7 @@ func (v *Visitor) follow(sites []site, earlier map[string]project.Visit) {
 			known = &visited{Visit: earlier[s.Name()]}
 		case known.group != s.group:
 			known = &visited{}
-		case known.Route != s.Route || known.isStopped != s.isStopped || known.hash != s.hash: // a request that is under way then goes nowhere
+		case !known.Equal(s.Route) || known.isStopped != s.isStopped || known.hash != s.hash: // a request that is under way then goes nowhere
 			known = &visited{Visit: known.Visit, failingSince: known.failingSince}
 		}
 		known.site = s

@@ -17,8 +17,8 @@ func KeepLocks(g rollout.Group) rollout.Group {
 	for i, r := range g.Revisions {
 		routes, hasPassword := slices.Clone(r.Routes), project.LockedDomains(r.Routes)
 		for j, route := range routes {
-			if isLocked[route.Host] && !hasPassword[route.Host] && !route.Settings().IsOpened {
-				routes[j] = route.Locked()
+			if isLocked[route.Host] && !hasPassword[route.Host] && !route.IsOpened {
+				routes[j].NeedsLogin = true
 			}
 		}
 		locked := project.LockedDomains(routes)
@@ -40,24 +40,18 @@ func MarkOpened(g rollout.Group, inEffect int, routes []project.Route) []project
 	for i, route := range kept.Latest().Routes {
 		wasDropped := slices.ContainsFunc(now.Routes, func(old project.Route) bool { return old.Host == route.Host && lacksLogin(old) })
 		if lacksLogin(route) && !wasDropped {
-			settings := route.Settings()
-			settings.IsOpened = true
-			marked[i] = route.With(settings)
+			marked[i].IsOpened = true
 		}
 	}
 	return marked
 }
 
 func lacksLogin(r project.Route) bool {
-	return r.IsLocked() && r.Settings().Login == project.SiteLogin{}
+	return r.IsLocked() && r.Login == project.SiteLogin{}
 }
 
 // IsSameRoute reports whether two routes differ at most in the mark.
 func IsSameRoute(a, b project.Route) bool {
-	unmarked := func(r project.Route) project.Route {
-		settings := r.Settings()
-		settings.IsOpened = false
-		return r.With(settings)
-	}
-	return unmarked(a) == unmarked(b)
+	a.IsOpened = b.IsOpened
+	return a.Equal(b)
 }

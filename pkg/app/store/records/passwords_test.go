@@ -12,7 +12,8 @@ import (
 
 func TestOnlyAClientThatShowsTheRiskOpensASite(t *testing.T) {
 	public := project.Route{Host: "shop.test", Container: "shop-web-"}
-	locked := public.With(project.SiteSettings{Login: project.SiteLogin{User: "team", Secret: "door"}})
+	locked := public
+	locked.SiteSettings = project.SiteSettings{Login: project.SiteLogin{User: "team", Secret: "door"}}
 	// "old" is a revision without a password by a client of 0.6.0, and "failed" one with a password that was reverted.
 	for history, endsLocked := range map[string]bool{
 		"new old":                false,

@@ -1,0 +1,20 @@
+package project
+
+import "github.com/corebox-os/corebox/pkg/model/codec"
+
+// This file connects the types to their stored forms. Each plain type lacks the methods, which would call themselves.
+
+type plainRoute Route
+
+// MarshalJSON returns the stored form.
+func (r Route) MarshalJSON() ([]byte, error) { return codec.Route.Encode(plainRoute(r)) }
+
+// UnmarshalJSON takes invalid settings for Unreadable, so that they close only their own site, and never reach Caddy's config.
+func (r *Route) UnmarshalJSON(text []byte) error {
+	*r = Route{}
+	if codec.Route.Decode(text, (*plainRoute)(r)) == nil && r.isValid() {
+		return nil
+	}
+	*r = Route{}
+	return codec.UnreadableRoute.Decode(text, (*plainRoute)(r))
+}
