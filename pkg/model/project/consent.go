@@ -1,10 +1,7 @@
 package project
 
 import (
-	"cmp"
-	"encoding/json"
 	"fmt"
-	"maps"
 	"slices"
 	"strings"
 )
@@ -34,46 +31,26 @@ type Consents struct {
 	Arriving []string `json:",omitempty"`
 }
 
+// byOption has the names under the options of the command line.
 func (c Consents) byOption() map[string][]string {
 	return map[string][]string{
-		emptyVolumes: c.EmptyVolumes, replaceFiles: c.ReplaceFiles, keepFiles: c.KeepFiles,
-		shareData: c.ShareData, splitData: c.SplitData, downgrade: c.Downgrade, arriving: c.Arriving,
+		"empty-volumes": c.EmptyVolumes, "replace-files": c.ReplaceFiles, "keep-files": c.KeepFiles,
+		"share-data": c.ShareData, "split-data": c.SplitData, "downgrade": c.Downgrade, "arriving": c.Arriving,
 	}
-}
-
-// grant ignores an option of a later release.
-func (c *Consent) grant(option string) {
-	flags := map[string]*bool{
-		emptyVolumes: &c.EmptyVolumes, replaceFiles: &c.ReplaceFiles, keepFiles: &c.KeepFiles,
-		shareData: &c.ShareData, splitData: &c.SplitData, downgrade: &c.Downgrade, arriving: &c.Arriving,
-	}
-	if flag, known := flags[option]; known {
-		*flag = true
-	}
-	if name, adopts := strings.CutPrefix(option, adopt); adopts {
-		c.Adopt = name
-	}
-}
-
-// optionsOf returns the options that name a service.
-func (c Consents) optionsOf(service string) (options []string) {
-	for option, names := range c.byOption() {
-		if slices.Contains(names, service) {
-			options = append(options, option)
-		}
-	}
-	if c.Adopt != "" {
-		options = append(options, adopt+c.Adopt)
-	}
-	return options
 }
 
 // Of returns the consent for one service.
-func (c Consents) Of(service string) (consent Consent) {
-	for _, option := range c.optionsOf(service) {
-		consent.grant(option)
+func (c Consents) Of(service string) Consent {
+	return Consent{
+		EmptyVolumes: slices.Contains(c.EmptyVolumes, service),
+		ReplaceFiles: slices.Contains(c.ReplaceFiles, service),
+		KeepFiles:    slices.Contains(c.KeepFiles, service),
+		ShareData:    slices.Contains(c.ShareData, service),
+		SplitData:    slices.Contains(c.SplitData, service),
+		Downgrade:    slices.Contains(c.Downgrade, service),
+		Arriving:     slices.Contains(c.Arriving, service),
+		Adopt:        c.Adopt,
 	}
-	return consent
 }
 
 // IsZero reports whether nothing is permitted, and no data arrives.
@@ -86,61 +63,12 @@ func (c Consents) IsZero() bool {
 	return c.Adopt == ""
 }
 
-// Releases 0.7.0 and 0.8.0 add three overrides wherever they store or send Arriving. The exact consents are beside
-// them, and only those count.
-
-// These types are a Consent and Consents as JSON. The plain types lack the method that decodes.
-type (
-	plainConsent  Consent
-	plainConsents Consents
-	storedConsent struct {
-		plainConsent
-		Exact *plainConsent `json:"exact"`
-	}
-	sentConsents struct {
-		plainConsents
-		Exact *plainConsents
-	}
-)
-
-// UnmarshalJSON prefers the exact consent in an Assignment.
-func (c *Consent) UnmarshalJSON(text []byte) error {
-	var stored storedConsent
-	err := json.Unmarshal(text, &stored)
-	*c = Consent(*cmp.Or(stored.Exact, &stored.plainConsent))
-	return err
-}
-
-// UnmarshalJSON prefers the exact consents in an Outline.
-func (c *Consents) UnmarshalJSON(text []byte) error {
-	var sent sentConsents
-	err := json.Unmarshal(text, &sent)
-	*c = Consents(*cmp.Or(sent.Exact, &sent.plainConsents))
-	return err
-}
-
-// Release 0.4.0 refuses a manifest with a field that it does not know. So a consent is a key of
-// Manifest.DataNodes: "consent OPTION DEFINITION-ID REVISION". The revision makes a repeated consent a new document.
-const consentPrefix = "consent "
-
-const (
-	emptyVolumes = "empty-volumes"
-	replaceFiles = "replace-files"
-	keepFiles    = "keep-files"
-	shareData    = "share-data"
-	splitData    = "split-data"
-	downgrade    = "downgrade"
-	arriving     = "arriving"
-	adopt        = "adopt=" // + the project
-	exact        = "exact=" // + an option that an arriving service really has, from release 0.7.0 or 0.8.0
-)
-
-// SetConsents replaces the consents that a manifest has from earlier revisions.
-func (m *Manifest) SetConsents(c Consents, revision int) error {
-	m.DataNodes = m.WithoutConsents().DataNodes
+// SetConsents replaces the consents and the skipped migrations that a manifest has from earlier revisions. It ignores
+// the names in skipped that belong to other services.
+func (m *Manifest) SetConsents(c Consents, skipped []string, revision int) error {
 	for _, name := range c.ReplaceFiles {
 		if slices.Contains(c.KeepFiles, name) {
-			return fmt.Errorf("give service %s either --%s or --%s", name, replaceFiles, keepFiles)
+			return fmt.Errorf("give service %s either --replace-files or --keep-files", name)
 		}
 	}
 	if c.Adopt != "" && !IsName(c.Adopt) {
@@ -153,50 +81,24 @@ func (m *Manifest) SetConsents(c Consents, revision int) error {
 			}
 		}
 	}
-	for _, e := range m.Services {
-		for _, option := range c.optionsOf(e.Name) {
-			m.DataNodes[consentKey(option, e, revision)] = DataNode{}
+	*m = m.WithoutConsents()
+	for i := range m.Services {
+		e := &m.Services[i]
+		e.Consent, e.IsSkipped = c.Of(e.Name), e.Once && slices.Contains(skipped, e.Name)
+		if e.Consent != (Consent{}) {
+			e.Consent.Revision = revision
 		}
 	}
 	return nil
 }
 
-func consentKey(option string, e Entry, revision int) string {
-	return fmt.Sprintf("%s%s %s %d", consentPrefix, option, e.DefinitionID, revision)
-}
-
-// WithoutConsents returns a copy that permits nothing.
+// WithoutConsents returns a copy that permits nothing, and skips no migration.
 func (m Manifest) WithoutConsents() Manifest {
-	dataNodes := map[string]DataNode{}
-	maps.Copy(dataNodes, m.DataNodes)
-	maps.DeleteFunc(dataNodes, func(key string, _ DataNode) bool { return strings.HasPrefix(key, consentPrefix) })
-	m.DataNodes = dataNodes
+	m.Services, m.Original = slices.Clone(m.Services), nil
+	for i := range m.Services {
+		m.Services[i].Consent, m.Services[i].IsSkipped = Consent{}, false
+	}
 	return m
-}
-
-// ConsentOf returns what SetConsents has last stored for a service.
-func (m Manifest) ConsentOf(e Entry) Consent {
-	var latest, exactly Consent
-	for key := range m.DataNodes {
-		var option, definitionID string
-		var revision int
-		_, err := fmt.Sscanf(key, consentPrefix+"%s %s %d", &option, &definitionID, &revision)
-		if err != nil || definitionID != e.DefinitionID || revision < max(latest.Revision, 1) {
-			continue
-		}
-		if revision > latest.Revision {
-			latest, exactly = Consent{Revision: revision}, Consent{Revision: revision}
-		}
-		if rest, isExact := strings.CutPrefix(option, exact); isExact {
-			exactly.grant(rest)
-		} else {
-			latest.grant(option)
-		}
-	}
-	if exactly.Arriving {
-		return exactly
-	}
-	return latest
 }
 
 // IsName reports whether a Compose project can have a name.

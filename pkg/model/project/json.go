@@ -18,3 +18,20 @@ func (r *Route) UnmarshalJSON(text []byte) error {
 	*r = Route{}
 	return codec.UnreadableRoute.Decode(text, (*plainRoute)(r))
 }
+
+type plainManifest Manifest
+
+// MarshalJSON returns the stored form.
+func (m Manifest) MarshalJSON() ([]byte, error) { return codec.Manifest.Encode(plainManifest(m)) }
+
+// UnmarshalJSON undoes MarshalJSON.
+func (m *Manifest) UnmarshalJSON(text []byte) error {
+	return codec.Manifest.Decode(text, (*plainManifest)(m))
+}
+
+type plainConsent Consent
+
+// UnmarshalJSON reads the stored form.
+func (c *Consent) UnmarshalJSON(text []byte) error {
+	return codec.Consent.Decode(text, (*plainConsent)(c))
+}

@@ -7,6 +7,7 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/corebox-os/corebox/pkg/model/codec"
 	"github.com/corebox-os/corebox/pkg/model/labels"
 )
 
@@ -41,6 +42,7 @@ type Placement struct {
 	DataNode    DataNode        `json:"home,omitzero"` // if set, it runs nowhere else
 	After       []string        `json:"after,omitempty"`
 	Once        bool            `json:"once,omitempty"`
+	Unknown     codec.Unknown   `json:",embed"`
 }
 
 // Matches takes the Facts of a node that the group selects.

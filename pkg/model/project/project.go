@@ -26,6 +26,8 @@ import (
 	"path"
 	"slices"
 	"strings"
+
+	"github.com/corebox-os/corebox/pkg/model/codec"
 )
 
 // The limits of a project.
@@ -50,6 +52,9 @@ type Manifest struct {
 	// DataNodes says which node has a volume or a directory, by the keyed hash of its name. It keeps
 	// the data nodes that earlier revisions used.
 	DataNodes map[string]DataNode `json:"homes,omitempty"`
+	// Original has the consents as they were stored, if some are outdated or unknown. It keeps the bytes of an unchanged document.
+	Original []string      `json:"original,omitempty"`
+	Unknown  codec.Unknown `json:",embed"`
 }
 
 // An Entry is a service in a Manifest. It comes AFTER the services that it depends on.
@@ -59,25 +64,36 @@ type Entry struct {
 	Private      bool     `json:"private,omitempty"`  // only labels that an operator granted earn the definition
 	Balanced     bool     `json:"balanced,omitempty"` // its name resolves to all nodes, also where it runs
 	Blobs        []string `json:"blobs,omitempty"`    // the digests of its Archive and of the files of its built images
+	// Consent and IsSkipped count only for this document. IsSkipped says that a migration does not run for it, as for a move.
+	Consent   Consent       `json:"consent,omitzero"`
+	IsSkipped bool          `json:"skipped,omitempty"`
+	Unknown   codec.Unknown `json:",embed"`
 }
 
 // IsManifest tells a Manifest from the other kinds of config.
 func IsManifest(text []byte) bool { return bytes.HasPrefix(text, []byte(`{"compose":`)) }
 
-// ParseManifest refuses what a later release has written.
+// ParseManifest refuses a document that this release cannot carry out.
 func ParseManifest(text []byte) (Manifest, error) {
 	var m Manifest
-	err := decodeStrictly(bytes.NewReader(text), &m)
-	if err == nil && m.Compose != Format {
-		err = fmt.Errorf("it has format %d", m.Compose)
-	}
-	if err == nil && len(m.Services) > MaxServices {
-		err = errors.New("it has too many services")
+	err := json.Unmarshal(text, &m)
+	if err == nil {
+		err = m.check()
 	}
 	if err != nil {
 		return Manifest{}, fmt.Errorf("cannot read the Compose project, which may need a later release: %w", err)
 	}
 	return m, nil
+}
+
+func (m Manifest) check() error {
+	if m.Compose != Format {
+		return fmt.Errorf("it has format %d", m.Compose)
+	}
+	if len(m.Services) > MaxServices {
+		return errors.New("it has too many services")
+	}
+	return codec.CheckNeeds(m.Unknown)
 }
 
 // Encode returns the document.
@@ -86,7 +102,7 @@ func (m Manifest) Encode() []byte {
 	return text
 }
 
-func decodeStrictly[T Manifest | Service](r io.Reader, into *T) error {
+func decodeStrictly(r io.Reader, into *Service) error {
 	decoder := json.NewDecoder(r)
 	decoder.DisallowUnknownFields()
 	return decoder.Decode(into)

@@ -32,7 +32,7 @@ func FuzzRecords(f *testing.F) {
 }
 
 func TestWhatALaterReleaseWroteIsRefused(t *testing.T) {
-	for _, text := range []string{`{"compose":2}`, `{"compose":1,"services":[{"name":"db","spread":true}]}`} {
+	for _, text := range []string{`{"compose":2}`, `{"compose":1,"services":[{"name":"db","spread":true}],"needs":["spread"]}`} {
 		if _, err := ParseManifest([]byte(text)); err == nil || !strings.Contains(err.Error(), "later release") {
 			t.Errorf("%s: got %v", text, err)
 		}

@@ -203,8 +203,8 @@ func (n *node) assign(ctx context.Context, group, digest string, text []byte) (a
 		if err != nil {
 			return next, err
 		}
-		c := container{definitionID: e.DefinitionID, consent: m.ConsentOf(e), migrated: ref.Document}
-		c.migrates = e.Once && !m.Skips(e) && n.groups[group].services[e.Name].migrated != ref.Document
+		c := container{definitionID: e.DefinitionID, consent: e.Consent, migrated: ref.Document}
+		c.migrates = e.Once && !e.IsSkipped && n.groups[group].services[e.Name].migrated != ref.Document
 		c.Service, err = project.ParseService(packed)
 		if err != nil {
 			return next, err

@@ -129,7 +129,7 @@ func (o *operator) checkOverrides(r result) {
 			m, err := project.ParseManifest(text)
 			require.NoError(o.t, err)
 			for _, e := range m.Services {
-				stored := m.ConsentOf(e)
+				stored := e.Consent
 				allowed := project.Consent{Revision: stored.Revision, EmptyVolumes: stored.EmptyVolumes && mayEmpty, Arriving: stored.Arriving && (r.hasRun(Move, Restore, Undo) || r.foresaw("db", plan.DataConverted))}
 				if r.hasRun(Rename) {
 					allowed.Adopt = stored.Adopt

@@ -126,7 +126,7 @@ func (c *Catalog) StateOf(ctx context.Context, d Draft) (plan.State, error) {
 		if i < len(d.Services) { // which has the data nodes that the coordinator has added
 			entry.Placement = d.Services[i]
 		}
-		s := plan.Service{Service: definition, Nodes: c.NodesFor(d.Selector, entry.Placement), IsSkipped: p.Manifest.Skips(entry)}
+		s := plan.Service{Service: definition, Nodes: c.NodesFor(d.Selector, entry.Placement), IsSkipped: entry.IsSkipped}
 		s.After, s.IsBalanced = entry.After, entry.Balanced
 		if d.Group != project.ProxyGroup { // which responds only to its names
 			s.URLs = c.urlsOf(definition, s.Nodes)

@@ -47,7 +47,7 @@ func (c *Catalog) Outlines(ctx context.Context, d Draft) (outlines []Outline, er
 		for _, name := range nodes {
 			o := byNode[name]
 			o.Services = append(o.Services, outlined)
-			if m.Skips(m.Services[i]) {
+			if m.Services[i].IsSkipped {
 				o.Skipped = append(o.Skipped, s.Name)
 			}
 			if m.Services[i].Balanced {

@@ -197,10 +197,9 @@ func HaveSameDefinitions(a, b project.Manifest) bool {
 
 // addConsents comes last in Place. Setting the latest revision again without its consents changes nothing.
 func (c *Catalog) addConsents(ctx context.Context, d Draft, m *project.Manifest) error {
-	if err := m.SetConsents(d.Consents, d.Number); err != nil {
+	if err := m.SetConsents(d.Consents, d.Skips, d.Number); err != nil {
 		return err
 	}
-	m.SkipMigrations(d.Skips)
 	if !d.Consents.IsZero() {
 		return nil
 	}

@@ -83,8 +83,8 @@ func (r *restoration) beginningOf(ctx context.Context, service string, at time.T
 func (r *restoration) consentOf(ctx context.Context, revision rollout.Revision, service string) project.Consent {
 	m, _ := r.Catalog.Manifest(ctx, r.group, revision) // a deletion has none
 	for _, e := range m.Services {
-		if consent := m.ConsentOf(e); e.Name == service && consent.Revision == revision.Number {
-			return consent
+		if e.Name == service && e.Consent.Revision == revision.Number {
+			return e.Consent
 		}
 	}
 	return project.Consent{}
@@ -163,7 +163,7 @@ func (r *restoration) failedMigration(ctx context.Context, latest transfer.Snaps
 			break
 		}
 		m, _ := r.Catalog.Manifest(ctx, r.group, old) // a deletion has none
-		migrates := slices.ContainsFunc(m.Services, func(e project.Entry) bool { return e.Once && !m.Skips(e) })
+		migrates := slices.ContainsFunc(m.Services, func(e project.Entry) bool { return e.Once && !e.IsSkipped })
 		isRecent := latest.Tag(transfer.ByTag) == transfer.ByDeploy || latest.Time.Sub(old.Time) < 24*time.Hour
 		if migrates && isRecent {
 			failed = old

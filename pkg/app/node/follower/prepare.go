@@ -173,12 +173,12 @@ func (p *preparation) assign(m project.Manifest, ref project.AssignmentRef, befo
 		next.Changed = !slices.ContainsFunc(before.Services, func(old project.Assigned) bool {
 			return old.DefinitionID == next.DefinitionID && old.Balanced == next.Balanced
 		})
-		if consent := m.ConsentOf(e); consent != (project.Consent{}) && !p.restore {
+		if consent := e.Consent; consent != (project.Consent{}) && !p.restore {
 			next.Consent, next.Changed = consent, true
 		}
 		if e.Once {
 			next.Ran = ref.Document
-			next.Changed = !p.restore && before.Owes(p.services[e.DefinitionID], ref.Document, m.Skips(e), slices.Collect(maps.Values(p.services)))
+			next.Changed = !p.restore && before.Owes(p.services[e.DefinitionID], ref.Document, e.IsSkipped, slices.Collect(maps.Values(p.services)))
 		}
 		a.Services = append(a.Services, next)
 		claims = append(claims, p.services[e.DefinitionID].Claims...)

@@ -31,10 +31,10 @@ func TestAMigrationIsDueOnceForARevision(t *testing.T) {
 		{why: "a move", ref: "v3+1", skips: true},
 		{why: "the deploy after it", ref: "v4+1", due: true},
 	} {
-		err := m.SetConsents(project.Consents{}, 1)
+		err := m.SetConsents(project.Consents{}, nil, 1)
 		require.NoError(t, err)
 		if turn.skips {
-			m.SkipMigrations([]string{"migrate"})
+			require.NoError(t, m.SetConsents(project.Consents{}, []string{"migrate"}, 1))
 		}
 		held, err = (&preparation{restore: turn.restore, services: map[string]project.Service{"": {Name: "migrate"}}}).assign(m, project.ParseAssignmentRef(turn.ref), held)
 		if err != nil || held.Services[0].Changed != turn.due {

@@ -104,7 +104,7 @@ func readDetails(ctx context.Context, store clientv3.KV, group, digest string, b
 			byDefinition[e.DefinitionID] = stage.DetailsOf(e.DefinitionID, s)
 		}
 		d := byDefinition[e.DefinitionID]
-		d.Mode, d.IsSkipped = fmt.Sprint(e.Balanced, m.ConsentOf(e)), m.Skips(e)
+		d.Mode, d.IsSkipped = fmt.Sprint(e.Balanced, e.Consent), e.IsSkipped
 		list = append(list, d)
 	}
 	return list, nil
