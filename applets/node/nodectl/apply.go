@@ -112,7 +112,7 @@ func describeDraft(r rollout.Revision) string {
 	if r.Digest == "" {
 		return "would be deleted"
 	}
-	return fmt.Sprintf("would get revision %d; selector %s; %v; timeout %v; settle %v", r.Number, appverb.DescribeSelector(r), r.Strategy(), r.Timeout, r.Settle)
+	return fmt.Sprintf("would get revision %d; selector %s; %v; timeout %v; settle %v", r.Number, appverb.DescribeSelector(r), r.Strategy, r.Timeout, r.Settle)
 }
 
 // scopedConsentFlags are those of a command for several groups, so each value begins with its group.

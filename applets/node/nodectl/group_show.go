@@ -111,7 +111,7 @@ func (g groupVerbs) status(ctx *ucli.Context, client *apps.Client, name string) 
 		g.Sayf("problem: %s", s.Problem)
 	}
 	if limits := s.Limits(); s.Phase != rollout.Orphaned {
-		g.Sayf("selector %s; %v; timeout %v; settle %v", appverb.DescribeSelector(limits), limits.Strategy(), limits.Timeout, limits.Settle)
+		g.Sayf("selector %s; %v; timeout %v; settle %v", appverb.DescribeSelector(limits), limits.Strategy, limits.Timeout, limits.Settle)
 	}
 	g.sayReports(g.reports(ctx, client, s))
 	if len(s.Members) == 0 {

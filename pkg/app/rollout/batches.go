@@ -36,14 +36,14 @@ func (r Rollout) hasBatches() bool {
 	})
 	removes := r.Target.Digest == "" && len(r.Stable.Services) > 0
 	isAdjustment := moves || removes || !slices.Equal(r.Target.Stopped, r.Stable.Stopped)
-	return r.Phase == Rolling && !r.Target.Strategy().hasBatchesOf(Strategy{}) && !isAdjustment
+	return r.Phase == Rolling && !r.Target.Strategy.hasBatchesOf(Strategy{}) && !isAdjustment
 }
 
 // continues reports whether a revision takes over the batch of a rollout, because it only corrects other options.
 func (r Revision) continues(earlier Rollout) bool {
 	old := earlier.Target
 	isSameChange := r.Digest == old.Digest && slices.Equal(r.Selector, old.Selector)
-	return earlier.Phase == Rolling && isSameChange && r.Strategy().hasBatchesOf(old.Strategy())
+	return earlier.Phase == Rolling && isSameChange && r.Strategy.hasBatchesOf(old.Strategy)
 }
 
 // admits reports whether the strategy lets a node take a turn that is due.
@@ -58,7 +58,7 @@ func (d decider) admits(group string, n Node, digest string) bool {
 // nextBatch returns the batch that follows, unless the present batch goes on.
 func (d decider) nextBatch(group string) (next Batch, changed bool) {
 	r := d.Rollouts[group]
-	b, strategy := r.Batch, r.Target.Strategy()
+	b, strategy := r.Batch, r.Target.Strategy
 	if !r.hasBatches() {
 		return b, false
 	}
@@ -101,7 +101,7 @@ func (d decider) isDue(group string, n Node) bool {
 // chooseBatch takes at least one node. It stays with a value of the label while nodes with that value are due.
 func (d decider) chooseBatch(group string, due []Node) Batch {
 	r := d.Rollouts[group]
-	strategy := r.Target.Strategy()
+	strategy := r.Target.Strategy
 	next := Batch{Number: r.Batch.Number + 1}
 	isFirstOnOneNode := r.Stable.Digest == "" && d.size(group) == 1 // as in a recovery, which a soak would only delay
 	next.IsCanary = next.Number == 1 && strategy.Canary.Number > 0 && r.Target.Digest != r.Stable.Digest && !isFirstOnOneNode
@@ -168,7 +168,7 @@ func (s State) size(group string) (size int) {
 
 // hasSlot reports whether a node may change beside those that do. This also holds in a revert, and for nodes that catch up.
 func (d decider) hasSlot(group string, n Node, busy []Node) bool {
-	strategy := d.Rollouts[group].Limits().Strategy()
+	strategy := d.Rollouts[group].Limits().Strategy
 	slots := max(strategy.Parallel, 1) // release 0.8.0 may have dropped the strategy from the history
 	if strategy.Batch.Number > 0 {
 		slots = strategy.Batch.RoundedUp(d.size(group))

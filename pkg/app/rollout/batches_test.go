@@ -41,7 +41,7 @@ func (f *fleet) revise(digest string, options ...string) {
 	}
 	f.set("v", digest, "", 1)
 	r := &f.Groups["v"].Revisions[len(f.Groups["v"].Revisions)-1]
-	r.SetStrategy(r.Strategy().With(o))
+	r.Strategy = r.Strategy.With(o)
 	if strings.HasPrefix(digest, "app") {
 		r.Services = []project.Placement{{Name: "db", Constraints: selector(f.t, "db")}, {Name: "web", Constraints: selector(f.t, "!db"), After: []string{"db"}}}
 		f.node("e").Labels = registry.Labels{"db": "yes"}
@@ -226,22 +226,6 @@ func TestTheRemovalOfAnApplicationDoesNotSoak(t *testing.T) {
 	require.Equal(t, "rolling >abcde", f.describe())
 }
 
-// Release 0.8.0 decodes only the old fields, takes Parallel for the number of slots, and writes the rest of a rollout away.
-func TestAnEarlierCoordinatorGetsNoSlots(t *testing.T) {
-	f := newFleet(t, 3)
-	f.do("set v1 parallel=2")
-	require.Equal(t, 2, f.Groups["v"].Latest().Parallel)
-	require.Nil(t, f.Groups["v"].Latest().Extended)
-	f.do("ok a b c")
-	f.revise("v2", "parallel=2", "hold=a")
-	dropped := f.Groups["v"].Latest()
-	require.Zero(t, dropped.Parallel)
-	dropped.Extended = nil
-	f.Rollouts["v"] = Rollout{Target: dropped, Stable: f.Rollouts["v"].Stable, Phase: Rolling}
-	f.coordinate()
-	require.Equal(t, "rolling >bc", f.describe())
-}
-
 // An auditor checks each turn of a revision on trial against its options. It keeps its own books, and reads no Batch.
 type auditor struct {
 	*fleet
@@ -339,7 +323,7 @@ func TestRandomStrategies(t *testing.T) {
 			options := strings.Fields(pick("", "canary=1", "canary=2 soak=1m", "canary=20% soak=30s") + pick("", " parallel=3", " batch=2", " batch=30%") +
 				pick("", " by-label=zone") + pick("", " max-failures=1", " max-failures=25%") + pick("", "", " hold=a", " hold=b,c"))
 			a.revise("v2", options...)
-			a.strategy, a.granted = a.Groups["v"].Latest().Strategy(), a.check
+			a.strategy, a.granted = a.Groups["v"].Latest().Strategy, a.check
 			a.coordinate()
 			for range 200 {
 				a.step(random, odd)

@@ -60,12 +60,12 @@ func (d decider) tolerates(group string, failed []string) bool {
 	if len(failed) > d.budget(group) || slices.ContainsFunc(failed, r.Batch.isCanary) {
 		return false
 	}
-	_, isNeeded := r.Target.Needs(d.Nodes, slices.Concat(failed, r.Target.Strategy().Hold))
+	_, isNeeded := r.Target.Needs(d.Nodes, slices.Concat(failed, r.Target.Strategy.Hold))
 	return !isNeeded
 }
 
 func (d decider) budget(group string) int {
-	return d.Rollouts[group].Target.Strategy().MaxFailures.RoundedDown(d.size(group))
+	return d.Rollouts[group].Target.Strategy.MaxFailures.RoundedDown(d.size(group))
 }
 
 // describeBudget continues the reason of a failure.

@@ -27,7 +27,7 @@ func (d decider) attributed(group string) (all []stage.Ailment) {
 		return nil
 	}
 	// The only node of a new application has just judged all that there is.
-	if len(r.Target.Services) > 0 && len(r.Stable.Services) == 0 && d.size(group) == 1 && r.Target.Strategy().Soak == 0 {
+	if len(r.Target.Services) > 0 && len(r.Stable.Services) == 0 && d.size(group) == 1 && r.Target.Strategy.Soak == 0 {
 		return nil
 	}
 	var down []stage.Ailment

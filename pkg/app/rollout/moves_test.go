@@ -400,7 +400,7 @@ func TestANodeWithAForgottenRevisionKeepsOnlyWhatIsUnchanged(t *testing.T) {
 	s.deploy(1, database("a"), web("a"))
 	s.play("ok a", "done a:v1+3 b:")
 	s.deploy(1, database("b"), web("a"))
-	s.Groups["v"] = Group{s.Groups["v"].Revisions[1:]}
+	s.Groups["v"] = Group{Revisions: s.Groups["v"].Revisions[1:]}
 	s.play("ok b; ok a", "rolling a:v2+0+web..>v2+2 b:v2+0++1")
 }
 

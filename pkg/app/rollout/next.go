@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/corebox-os/corebox/pkg/app/store/stage"
+	"github.com/corebox-os/corebox/pkg/model/codec"
 	"github.com/corebox-os/corebox/pkg/model/project"
 )
 
@@ -59,6 +60,7 @@ func (s decider) nextTurn(groups []string) (Step, bool) {
 		}
 	}
 	groups = slices.DeleteFunc(groups, s.awaitsMigration)
+	groups = slices.DeleteFunc(groups, s.needsLaterRelease)
 	for _, n := range s.Nodes {
 		if !n.Online || n.Progress == nil {
 			continue
@@ -73,6 +75,11 @@ func (s decider) nextTurn(groups []string) (Step, bool) {
 	return Step{}, false
 }
 
+// needsLaterRelease reports whether a group's target has a setting that this coordinator can neither obey nor ignore.
+func (s State) needsLaterRelease(group string) bool {
+	return codec.CheckNeeds(s.Rollouts[group].Target.Unknown) != nil
+}
+
 // advance moves a group to its next phase.
 func (s decider) advance(name string) (Rollout, bool) {
 	group, r := s.Groups[name], s.Rollouts[name]
@@ -82,7 +89,8 @@ func (s decider) advance(name string) (Rollout, bool) {
 	if repaired, changed := r.repaired(group); changed {
 		return repaired, true
 	}
-	if r.Phase != Rolling && r.Phase != Reverting {
+	isUnderWay := r.Phase == Rolling || r.Phase == Reverting
+	if !isUnderWay || s.needsLaterRelease(name) {
 		return r, false
 	}
 	if s.beginsTransaction(name) {
@@ -137,7 +145,7 @@ func (s decider) advance(name string) (Rollout, bool) {
 
 // begin returns the rollout of a group's latest revision.
 func (r Rollout) begin(group Group) Rollout {
-	next := Rollout{Target: group.Latest(), Phase: Rolling, Earlier: map[int]Phase{}}
+	next := Rollout{Target: group.Latest(), Phase: Rolling, Earlier: map[int]Phase{}} // Unknown is about the last target, and ends with it
 	if next.Target.continues(r) {
 		next.Batch = r.Batch
 	}
@@ -175,7 +183,7 @@ func (n Node) failure(group string, r Rollout) (Failure, bool) {
 func (s decider) supervise(n Node, p Progress) (Progress, bool) {
 	turn := *p.Turn
 	if turn.Cancelled { // the node may be lost
-		turn = turn.AsGranted()
+		turn.IsTransaction = false
 	}
 	if max(n.Age, s.known.TurnAges[turn.ID]) > turn.Deadline() {
 		return p.End(n.Name, p.Held, fmt.Sprintf("the node did not report within %v", turn.Deadline())), true

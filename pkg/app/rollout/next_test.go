@@ -9,6 +9,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/require"
+
 	"github.com/corebox-os/corebox/pkg/app/store/stage"
 	"github.com/corebox-os/corebox/pkg/cluster/registry"
 	"github.com/corebox-os/corebox/pkg/testbed/need"
@@ -36,7 +38,7 @@ func (w *world) node(name string) *Node {
 
 func (w *world) set(name, digest, selects string, parallel int) {
 	g := w.Groups[name]
-	w.Groups[name] = Group{append(g.Revisions, Revision{Number: g.Latest().Number + 1, Digest: digest, Selector: selector(w.t, selects), Parallel: parallel, Timeout: time.Minute})}
+	w.Groups[name] = Group{Revisions: append(g.Revisions, Revision{Number: g.Latest().Number + 1, Digest: digest, Selector: selector(w.t, selects), Strategy: Strategy{Parallel: parallel}, Timeout: time.Minute})}
 }
 
 func (w *world) end(n *Node, reason string) {
@@ -95,7 +97,7 @@ func (w *world) checkGrant(n *Node, turn Turn) {
 				w.t.Fatalf("%s gets a turn in %s after %s has failed", n.Name, group, other.Name)
 			}
 		}
-		if busy > r.Limits().Parallel || !n.Online || !leadsTo(move.Digest, r.Goal().For(n.Labels)) || move.Digest == n.Progress.Held[group] {
+		if busy > r.Limits().Strategy.Parallel || !n.Online || !leadsTo(move.Digest, r.Goal().For(n.Labels)) || move.Digest == n.Progress.Held[group] {
 			w.t.Fatalf("%+v gets %+v as number %d in %+v", n, turn, busy, r)
 		}
 	}
@@ -262,4 +264,22 @@ func TestWritesAreLinear(t *testing.T) {
 			t.Errorf("%d nodes took %d writes: %s", nodes, w.writes, w.Status("v").Summary())
 		}
 	}
+}
+
+func TestARevisionThatNeedsALaterReleaseWaits(t *testing.T) {
+	f := newFleet(t, 2)
+	f.do("set v1")
+	f.do("ok a b")
+	f.revise("v2")
+	f.Groups["v"].Revisions[1].Unknown = []byte(`{"needs":["regions"]}`)
+	f.coordinate()
+	status := f.Status("v")
+	require.Equal(t, Rolling, status.Phase)
+	require.Contains(t, status.Problem, `needs a later release, which has the ability "regions"`)
+	require.Nil(t, f.Nodes[0].Progress.Turn)
+
+	f.revise("v3")
+	f.Groups["v"].Revisions[2].Unknown = []byte(`{"colour":"red"}`)
+	f.coordinate()
+	require.NotNil(t, f.Nodes[0].Progress.Turn, "a key that needs nothing holds nothing up")
 }

@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/corebox-os/corebox/pkg/model/codec"
 	"github.com/corebox-os/corebox/pkg/model/project"
 )
 
@@ -44,7 +45,9 @@ func (s Status) problem() string {
 			selected = append(selected, m.Node)
 		}
 	}
-	switch {
+	switch unmet := codec.CheckNeeds(s.Target.Unknown); {
+	case unmet != nil:
+		return fmt.Sprintf("revision %d may not roll out: %v; upgrade the replicas", s.Target.Number, unmet)
 	case s.Phase == Orphaned:
 		return fmt.Sprintf("the store does not have it, but it is on %s; 'nodectl group delete %s' takes it off, and 'nodectl group set %[2]s' replaces it", Some(all), s.Name)
 	case s.Goal().Digest == "", s.Live() > 0:

@@ -217,17 +217,13 @@ func (s decider) stranded(group string) (Failure, bool) {
 	return Failure{}, false
 }
 
-// repaired puts back what a coordinator of an earlier release drops when it writes a rollout, and copies the data nodes
-// that a stored revision has gained.
+// repaired copies the data nodes that a stored revision has gained.
 func (r Rollout) repaired(group Group) (next Rollout, changed bool) {
 	for _, stored := range group.Revisions {
 		for _, copied := range []*Revision{&r.Target, &r.Stable} {
 			differs := !slices.EqualFunc(stored.Services, copied.Services, func(a, b project.Placement) bool { return a.DataNode == b.DataNode })
 			if stored.Is(*copied) && len(stored.Services) >= len(copied.Services) && differs {
 				copied.Services, changed = stored.Services, true
-			}
-			if stored.Is(*copied) && stored.Extended != nil && copied.Extended == nil {
-				copied.Extended, changed = stored.Extended, true
 			}
 		}
 	}

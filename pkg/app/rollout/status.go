@@ -48,7 +48,7 @@ type Status struct {
 func (s State) Status(name string) Status {
 	r, known := s.Rollouts[name]
 	status := Status{Name: name, Rollout: r, Members: []Member{}, OnPause: s.isOnPause(name)}
-	if allowed := r.Limits().Strategy().MaxFailures; allowed.Number > 0 {
+	if allowed := r.Limits().Strategy.MaxFailures; allowed.Number > 0 {
 		status.Budget = allowed.RoundedDown(s.size(name))
 	}
 	for _, n := range s.Nodes {
@@ -137,7 +137,7 @@ func (s Status) HasFailed() bool {
 
 // Activity says what a revision on trial is doing, if there is more to say than that nodes take their turns.
 func (s Status) Activity() string {
-	strategy := s.Target.Strategy()
+	strategy := s.Target.Strategy
 	switch b := s.Batch; {
 	case s.OnPause:
 		return fmt.Sprintf("paused until 'nodectl group resume %s'", s.Name)

@@ -6,6 +6,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/corebox-os/corebox/pkg/model/codec"
 	"github.com/corebox-os/corebox/pkg/model/project"
 )
 
@@ -18,22 +19,7 @@ type Strategy struct {
 	ByLabel     string         `json:"byLabel,omitempty"`    // nodes with different values of this label never change at once
 	MaxFailures project.Amount `json:"maxFailures,omitzero"` // the nodes that may fail without a halt
 	Hold        []string       `json:"hold,omitempty"`       // the nodes that keep what they have, sorted
-}
-
-// Strategy returns that of the revision.
-func (r Revision) Strategy() Strategy {
-	if r.Extended != nil {
-		return *r.Extended
-	}
-	return Strategy{Parallel: r.Parallel}
-}
-
-// SetStrategy stores a strategy so that no coordinator can ignore it. Release 0.8.0 reads only Parallel, and gives no node a turn if that is 0.
-func (r *Revision) SetStrategy(s Strategy) {
-	r.Parallel, r.Extended = s.Parallel, nil
-	if !s.Equal(Strategy{Parallel: s.Parallel}) {
-		r.Parallel, r.Extended = 0, &s
-	}
+	Unknown     codec.Unknown  `json:",embed"`
 }
 
 // Equal reports whether all settings are the same.
@@ -99,7 +85,7 @@ func (s Strategy) String() string {
 
 // holdsBack goes by the latest revision, also after its revert: the stable revision has an operator's older wish.
 func (r Rollout) holdsBack(node string) bool {
-	return slices.Contains(r.Target.Strategy().Hold, node)
+	return slices.Contains(r.Target.Strategy.Hold, node)
 }
 
 // A Pause is an operator's order to give no further node a document. It outlasts a revision that changes only options.

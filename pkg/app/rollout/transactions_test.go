@@ -14,10 +14,8 @@ func newTransaction(t *testing.T) *site {
 	s.deploy(1, database("a").upgraded(), web("a"))
 	s.rest()
 	p := s.node("a").Progress
-	granted := *p.Turn
-	p.Turn = new(granted.Prolonged().Prolonged())
-	require.Equal(t, granted, p.Turn.AsGranted())
-	s.known.TurnAges = map[string]time.Duration{granted.ID: 2 * time.Hour}
+	p.Turn.IsTransaction = true
+	s.known.TurnAges = map[string]time.Duration{p.Turn.ID: 2 * time.Hour}
 	s.rest()
 	return s
 }

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/corebox-os/corebox/pkg/cluster/registry"
+	"github.com/corebox-os/corebox/pkg/model/codec"
 	"github.com/corebox-os/corebox/pkg/model/project"
 )
 
@@ -20,14 +21,13 @@ type Revision struct {
 	Number   int           `json:"number"`
 	Digest   string        `json:"digest"` // of its document; empty if it deletes the group
 	Selector Selector      `json:"selector"`
-	Parallel int           `json:"parallel"`           // see Strategy and SetStrategy
-	Extended *Strategy     `json:"strategy,omitempty"` // likewise
-	Timeout  time.Duration `json:"timeout"`            // for a node to become healthy
-	Settle   time.Duration `json:"settle"`             // how long it must stay healthy
+	Strategy Strategy      `json:"strategy"`
+	Timeout  time.Duration `json:"timeout"` // for a node to become healthy
+	Settle   time.Duration `json:"settle"`  // how long it must stay healthy
 	Time     time.Time     `json:"time"`
 	Author   string        `json:"author"`
 	Note     string        `json:"note,omitempty"`
-	// Patience takes the place of Timeout while this revision rolls out, and no later one inherits it. Release 0.8.0 ignores it.
+	// Patience takes the place of Timeout while this revision rolls out, and no later one inherits it.
 	Patience time.Duration `json:"patience,omitempty"`
 	// Services are those of a Compose project, in the order of their dependencies.
 	Services []project.Placement `json:"services,omitempty"`
@@ -39,7 +39,8 @@ type Revision struct {
 	Jobs  []string          `json:"jobs,omitempty"`
 	Locks map[string]string `json:"locks,omitempty"`
 	// Routes are the names that the proxy for HTTPS serves.
-	Routes []project.Route `json:"routes,omitempty"`
+	Routes  []project.Route `json:"routes,omitempty"`
+	Unknown codec.Unknown   `json:",embed"`
 }
 
 // Allowance returns the time that a node has to become healthy with this revision.
@@ -68,7 +69,8 @@ func (r Revision) Is(other Revision) bool {
 
 // A Group is what operators have asked for.
 type Group struct {
-	Revisions []Revision `json:"revisions"` // oldest first
+	Revisions []Revision    `json:"revisions"` // oldest first
+	Unknown   codec.Unknown `json:",embed"`
 }
 
 // Latest returns the last revision, or the zero value.
@@ -115,7 +117,8 @@ type Rollout struct {
 	// Ailing has, by node, what has stopped working since Target began to roll out. It is only for readers.
 	Ailing map[string]string `json:"ailing,omitempty"`
 	// IsTransaction says that the node of Target has begun a project.Transaction for it.
-	IsTransaction bool `json:"transaction,omitempty"`
+	IsTransaction bool          `json:"transaction,omitempty"`
+	Unknown       codec.Unknown `json:",embed"`
 }
 
 // Halted reports whether Target has failed.
@@ -156,13 +159,22 @@ type Turn struct {
 	Cancelled bool            `json:"cancelled,omitempty"` // the node must undo what it has begun
 	// Project is its one group, if turns of other Compose projects may run beside it.
 	Project string `json:"project,omitempty"`
+	// IsTransaction is set by the node BEFORE it begins a project.Transaction, which may outlast the Timeout.
+	IsTransaction bool          `json:"transaction,omitempty"`
+	Unknown       codec.Unknown `json:",embed"`
 }
 
 // Reach is how long a healthy node tries to reach a quorum before it reverts.
 func (t Turn) Reach() time.Duration { return min(t.Timeout, time.Minute) }
 
 // Deadline is how long the coordinator waits for the turn to end.
-func (t Turn) Deadline() time.Duration { return t.Timeout + t.Reach() + 15*time.Second }
+func (t Turn) Deadline() time.Duration {
+	deadline := t.Timeout + t.Reach() + 15*time.Second
+	if t.IsTransaction {
+		deadline += project.LongestTransaction
+	}
+	return deadline
+}
 
 // Progress is what a node has and does. The node and the coordinator write it, by
 // compare-and-swap.
@@ -170,10 +182,11 @@ type Progress struct {
 	Held     map[string]string  `json:"held,omitempty"` // by group, the digest of the confirmed document
 	Turn     *Turn              `json:"turn,omitempty"`
 	Failures map[string]Failure `json:"failures,omitempty"` // by group
-	// Beside are the turns of further projects. There are none without Turn, which is all that releases up to 0.5.0 read.
+	// Beside are the turns of further projects. There are none without Turn.
 	Beside []Turn `json:"beside,omitempty"`
 	// Kept has, by group and service, the digests of the images that a revert has left on their data.
-	Kept map[string]map[string]string `json:"kept,omitempty"`
+	Kept    map[string]map[string]string `json:"kept,omitempty"`
+	Unknown codec.Unknown                `json:",embed"`
 }
 
 // ByTurn returns the same progress once for each of its turns, with that one as Turn.
@@ -208,7 +221,7 @@ const maxReason = 2000
 // End returns the progress after its turn has ended: with a reason, in failure. The failure
 // of a cancelled turn does not count.
 func (p Progress) End(node string, held map[string]string, reason string) Progress {
-	next := Progress{Held: held, Kept: p.Kept, Failures: map[string]Failure{}}
+	next := Progress{Held: held, Kept: p.Kept, Failures: map[string]Failure{}, Unknown: p.Unknown}
 	maps.Copy(next.Failures, p.Failures)
 	if len(p.Beside) > 0 {
 		next.Turn, next.Beside = &p.Beside[0], p.Beside[1:]

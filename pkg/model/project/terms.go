@@ -6,7 +6,7 @@ import (
 )
 
 // Terms limit the turns of one rollout to what its operator has been shown. They are stored beside the revision, because
-// they are no part of its document, and release 0.5.0 refuses a deployer's revision with a field that it does not know.
+// they are no part of its document, and a replica refuses a deployer's revision with a key that it does not know.
 type Terms struct {
 	Revision int    `json:"revision"`
 	Document string `json:"document"`
@@ -17,9 +17,9 @@ type Terms struct {
 	// Returning are the services that go back to the stable revision's image from the image of a revision which was never
 	// done. Like a revert, that is no request to downgrade their data.
 	Returning []string `json:"returning,omitempty"`
-	// Transaction is set if the rollout is one. Release 0.8.0 ignores it.
+	// Transaction is set if the rollout is one.
 	Transaction Transaction `json:"transaction,omitzero"`
-	// Causes has the causes of the revisions in the history, by number. A client of release 0.6.0 or earlier drops them.
+	// Causes has the causes of the revisions in the history, by number.
 	Causes map[int]Cause `json:"causes,omitempty"`
 }
 
@@ -29,7 +29,7 @@ type Cause struct {
 	Services []string `json:"services,omitempty"` // that it has restored, or given new images
 	// Displaced is the revision that was in effect before a restore, or 0.
 	Displaced int `json:"displaced,omitempty"`
-	// Target is the revision that a rollback goes back to. Release 0.7.0 records none.
+	// Target is the revision that a rollback goes back to.
 	Target int `json:"target,omitempty"`
 	// CopyOf is the application whose data a restore has copied. Later revisions inherit it, until a removal.
 	CopyOf string `json:"copyOf,omitempty"`

@@ -31,7 +31,7 @@ func putJSON[T any](f *fixture, key string, value T) {
 func (f *fixture) revision(number int, digest, selector string) rollout.Revision {
 	s, err := rollout.ParseSelector(selector)
 	f.must(err)
-	return rollout.Revision{Number: number, Digest: digest, Selector: s, Parallel: 1, Author: "ops", Time: time.Now().Add(-time.Duration(12-number) * 17 * time.Minute)}
+	return rollout.Revision{Number: number, Digest: digest, Selector: s, Strategy: rollout.Strategy{Parallel: 1}, Author: "ops", Time: time.Now().Add(-time.Duration(12-number) * 17 * time.Minute)}
 }
 
 // populate stores a cluster in the middle of two rollouts, with a node down.

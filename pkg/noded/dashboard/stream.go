@@ -62,7 +62,7 @@ func (s *Server) read(ctx context.Context, keys *browser, quorum bool) (_ *snaps
 	now.Problems = cluster.Problems(groups)
 	for _, g := range groups {
 		if !g.Gone() {
-			now.Groups = append(now.Groups, groupStatus{g, g.Limits(), g.Limits().Strategy().String(), g.Summary()})
+			now.Groups = append(now.Groups, groupStatus{g, g.Limits(), g.Limits().Strategy.String(), g.Summary()})
 		}
 	}
 	var servicesErr error

@@ -69,7 +69,7 @@ func (c *Client) Drift(ctx context.Context, groups ...string) (r DriftReport, er
 	statuses = slices.DeleteFunc(statuses, func(s rollout.Status) bool { return !slices.Contains(groups, s.Name) || len(s.Goal().Services) > 0 })
 	r.held = map[string][]string{}
 	for _, s := range statuses {
-		r.held[s.Name] = s.Target.Strategy().Hold
+		r.held[s.Name] = s.Target.Strategy.Hold
 	}
 	isCurrent := func(node, group string) bool {
 		return slices.ContainsFunc(statuses, func(s rollout.Status) bool {

@@ -218,7 +218,7 @@ func TestARecoveryKeepsTheOptionsOfRollouts(t *testing.T) {
 	want := rollout.Strategy{Parallel: 2, Canary: project.Amount{Number: 1}, Soak: time.Hour, MaxFailures: project.Amount{Number: 1}}
 	saved := want
 	saved.Hold, saved.ByLabel = []string{"gone"}, "zone"
-	revision.SetStrategy(saved)
+	revision.Strategy = saved
 	g.Revision = encode(revision)
 	from.Cluster.Groups["shop"] = g
 
@@ -229,7 +229,7 @@ func TestARecoveryKeepsTheOptionsOfRollouts(t *testing.T) {
 	require.NoError(t, err)
 	require.Contains(t, strings.Join(p.Recovery.Notes(), "\n"), "loses the option --by-label zone")
 	require.NoError(t, p.Run(ctx, &desk{client: client}), "it does not wait for the soak")
-	require.Equal(t, want, client.groups().InEffect("shop").Strategy())
+	require.Equal(t, want, client.groups().InEffect("shop").Strategy)
 }
 
 func TestWithoutItsReceiptDataIsNeitherBackNorRestoredAgain(t *testing.T) {

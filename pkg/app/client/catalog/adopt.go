@@ -58,11 +58,11 @@ func (c *Catalog) Renaming(ctx context.Context, from, to string, s plan.Source) 
 	successor.Consents.Adopt, successor.IsRename = from, true
 	successor.Cause.CopyOf = c.OriginOf(ctx, from)
 	successor.Selector = old.Draft.Selector
-	successor.SetStrategy(old.Draft.Strategy())
+	successor.Strategy = old.Draft.Strategy
 	successor.Timeout, successor.Settle = old.Draft.Timeout, old.Draft.Settle
 	successor.TakeOptions(options)
 	deletion = c.Draft(from, nil)
-	deletion.SetStrategy(rollout.Strategy{Parallel: deletion.Strategy().Parallel}) // the successor waits for all nodes
+	deletion.Strategy = rollout.Strategy{Parallel: deletion.Strategy.Parallel} // the successor waits for all nodes
 	deletion.Settle, deletion.Note, successor.Note = 0, "renamed to "+to, records.RenamedFrom+from
 	return deletion, successor, nil
 }

@@ -104,7 +104,7 @@ func (c *Catalog) Draft(name string, text []byte) Draft {
 		last = latest
 	}
 	d := Draft{Group: name, Text: text, Revision: rollout.Revision{Number: latest.Number + 1, Selector: last.Selector, Timeout: last.Timeout, Settle: last.Settle}}
-	d.SetStrategy(c.strategyAfter(name, last))
+	d.Strategy = c.strategyAfter(name, last)
 	if last.Number == 0 {
 		d.resetOptions()
 	}

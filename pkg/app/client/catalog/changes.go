@@ -7,6 +7,7 @@ import (
 
 	"github.com/corebox-os/corebox/pkg/app/client/plan"
 	"github.com/corebox-os/corebox/pkg/app/rollout"
+	"github.com/corebox-os/corebox/pkg/model/codec"
 )
 
 // This file says what each revision of a group has changed.
@@ -14,9 +15,19 @@ import (
 // A PastRevision is an entry of a group's history.
 type PastRevision struct {
 	rollout.Revision
-	Phase rollout.Phase `json:"phase"`
+	Phase rollout.Phase
 	// Changes are those from the last completed revision before it. A config for nodes has none, and neither has a damaged project.
-	Changes []plan.ServiceChange `json:"changes,omitempty"`
+	Changes []plan.ServiceChange
+}
+
+// MarshalJSON adds the keys of the entry to those of its revision.
+func (p PastRevision) MarshalJSON() ([]byte, error) {
+	type plain rollout.Revision
+	return codec.Revision.Encode(struct {
+		plain
+		Phase   rollout.Phase        `json:"phase"`
+		Changes []plan.ServiceChange `json:"changes,omitempty"`
+	}{plain(p.Revision), p.Phase, p.Changes})
 }
 
 // PastRevisions returns a group's history, from its oldest revision on.

@@ -136,7 +136,7 @@ func (c *Catalog) Plan(ctx context.Context, d Draft) (p Plan, err error) {
 	p.Join, p.Change, p.Leave = []string{}, []string{}, []string{}
 	for _, name := range slices.Sorted(maps.Keys(c.Nodes)) {
 		switch held, want := c.Progress[name].Held[d.Group], d.For(c.Nodes[name].Labels); {
-		case held == want, slices.Contains(d.Strategy().Hold, name):
+		case held == want, slices.Contains(d.Strategy.Hold, name):
 		case held == "":
 			p.Join = append(p.Join, name)
 		case want == "":

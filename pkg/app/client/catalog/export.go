@@ -47,7 +47,7 @@ func (c *Catalog) sourceFor(ctx context.Context, group string, next project.Mani
 	}
 	wanted := Draft{Revision: r}
 	wanted.TakeOptions(loaded.Options)
-	hasSameOptions := slices.Equal(wanted.Selector, r.Selector) && wanted.Parallel == r.Parallel && wanted.Timeout == r.Timeout && wanted.Settle == r.Settle
+	hasSameOptions := slices.Equal(wanted.Selector, r.Selector) && wanted.Strategy.Equal(r.Strategy) && wanted.Timeout == r.Timeout && wanted.Settle == r.Settle
 	written, err := c.Written(ctx, group, r)
 	if err != nil || !hasSameOptions || !bytes.Equal(written, loaded.Source) {
 		return next.Source

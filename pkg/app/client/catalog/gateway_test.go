@@ -58,11 +58,12 @@ func TestWhatADeployerMayWrite(t *testing.T) {
 		"another selector":        then(spec("web", func(_, added *rollout.Revision) { added.Selector = nil })),
 		"an earlier selector":     then(spec("web", func(old, _ *rollout.Revision) { old.Selector = nil })),
 		"another author":          then(spec("web", func(_, added *rollout.Revision) { added.Author = "alice" })),
-		"beyond a limit":          then(spec("web", func(_, added *rollout.Revision) { added.Parallel = 0 })),
+		"beyond a limit":          then(spec("web", func(_, added *rollout.Revision) { added.Strategy.Parallel = 0 })),
 		"a number out of turn":    then(spec("web", func(_, added *rollout.Revision) { added.Number++ })),
 		"a shorter history":       then(history(added)),
 		"a longer history":        then(history(first, first, added)),
 		"an unknown field":        then(put(keys.Specs+"web", `{"later":1,`+string(valid.GetRequestPut().Value[1:]))),
+		"an unknown setting":      then(spec("web", func(_, added *rollout.Revision) { added.Unknown = []byte(`{"later":1}`) })),
 		"a lease":                 then(&pb.RequestOp{Request: &pb.RequestOp_RequestPut{RequestPut: &pb.PutRequest{Key: []byte(keys.Definition("web", "x")), Lease: 1}}}),
 		"an ignored value":        then(&pb.RequestOp{Request: &pb.RequestOp_RequestPut{RequestPut: &pb.PutRequest{Key: []byte(keys.Definition("web", "x")), IgnoreValue: true}}}),
 		"no revision":             then(put(keys.Specs+"web", records.Encode(rollout.Group{}))),
@@ -93,7 +94,7 @@ func TestWhatADeployerMayWrite(t *testing.T) {
 func TestWhichRevisionsADeployerMayForget(t *testing.T) {
 	who := gateway.Deployer{Name: "ci"}
 	revision := func(number int) rollout.Revision {
-		return rollout.Revision{Number: number, Author: who.Name, Parallel: 1, Timeout: time.Minute}
+		return rollout.Revision{Number: number, Author: who.Name, Strategy: rollout.Strategy{Parallel: 1}, Timeout: time.Minute}
 	}
 	last, added := revision(records.MaxHistory+1), revision(records.MaxHistory+2)
 	for number, forgets := range map[int]bool{1: false, 2: true, 3: false} { // the first is the stable one

@@ -182,7 +182,7 @@ func TestLimits(t *testing.T) {
 	f := newFleet(t, 0)
 	for want, edit := range map[string]func(*Draft){
 		"invalid name": func(d *Draft) { d.Group = "../x" },
-		"--parallel":   func(d *Draft) { d.Parallel = 0 },
+		"--parallel":   func(d *Draft) { d.Strategy.Parallel = 0 },
 		"--timeout":    func(d *Draft) { d.Timeout = 2 * time.Hour },
 		"--settle":     func(d *Draft) { d.Timeout = d.Settle },
 		"over HTTP":    func(d *Draft) { d.Text = make([]byte, records.MaxDocument+1) },

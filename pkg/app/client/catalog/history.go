@@ -56,7 +56,7 @@ func (c *Catalog) Rollback(ctx context.Context, name string, number int) (Draft,
 		return Draft{}, fmt.Errorf("%s has no revision %d; see %s", c.Words.Subject(name), number, c.Words.Quote("history", name))
 	}
 	text, err := c.Document(ctx, name, old)
-	old.SetStrategy(c.strategyAfter(name, old))
+	old.Strategy = c.strategyAfter(name, old)
 	old.Patience = 0
 	old.Number, old.Note = group.Latest().Number+1, fmt.Sprint("rollback to ", number)
 	return Draft{Group: name, Revision: old, Text: text, GoesBack: true, Cause: project.Cause{Verb: string(plan.Rollback), Target: number}}, err

@@ -18,7 +18,7 @@ import (
 func TestAReplicaGivesADeployerOnlyFreeNames(t *testing.T) {
 	f := newFleet(t, 0)
 	revision := func(number int, hosts ...string) rollout.Revision {
-		r := rollout.Revision{Number: number, Parallel: 1, Timeout: time.Minute, Author: "ci"}
+		r := rollout.Revision{Number: number, Strategy: rollout.Strategy{Parallel: 1}, Timeout: time.Minute, Author: "ci"}
 		for _, host := range hosts {
 			r.Routes = append(r.Routes, project.Route{Host: host})
 		}

@@ -28,12 +28,12 @@ func (c *Catalog) IsRehearsal(ctx context.Context) bool {
 func (c *Catalog) DraftSaved(ctx context.Context, g *plan.GroupRecovery, node string) (Draft, error) {
 	d := c.Draft(g.Name, g.Document)
 	d.Selector, d.Timeout, d.Settle = g.Selector, g.Revision.Timeout, g.Revision.Settle
-	strategy := g.Revision.Strategy()
+	strategy := g.Revision.Strategy
 	strategy.Parallel, strategy.Hold = max(strategy.Parallel, 1), nil // the held nodes are lost
 	if c.Nodes[node].Labels[strategy.ByLabel] == "" {                 // the plan has a note
 		strategy.ByLabel = ""
 	}
-	d.SetStrategy(strategy)
+	d.Strategy = strategy
 	d.Note = fmt.Sprintf("revision %d of the lost cluster", g.Revision.Number)
 	if !g.IsApplication() {
 		return d, nil

@@ -45,7 +45,7 @@ func (w Writer) Set(ctx context.Context, c *Catalog, d Draft, author string, con
 	kept := slices.DeleteFunc(slices.Clone(all), func(old rollout.Revision) bool {
 		return old.Number <= d.Number-records.MaxHistory && !old.Is(r.Stable) && !old.Is(r.Target)
 	})
-	ops := []clientv3.Op{clientv3.OpPut(keys.Specs+d.Group, records.Encode(rollout.Group{Revisions: kept})), c.termsOf(ctx, d, kept)}
+	ops := []clientv3.Op{clientv3.OpPut(keys.Specs+d.Group, records.Encode(rollout.Group{Revisions: kept, Unknown: group.Unknown})), c.termsOf(ctx, d, kept)}
 	if d.Text != nil {
 		ops = append(ops, clientv3.OpPut(keys.Document(d.Group, d.Digest), string(d.Text)))
 	}
@@ -82,7 +82,7 @@ func (c *Catalog) repeats(d Draft, last rollout.Revision) bool {
 	retries := failed && status.Target.Is(last)
 	return last.Number != 0 && !retries && slices.Equal(d.Selector, last.Selector) && d.Digest == last.Digest &&
 		slices.EqualFunc(d.Routes, last.Routes, records.IsSameRoute) && // an earlier nodectl drops them
-		len(d.Services) == len(last.Services) && d.Strategy().Equal(last.Strategy()) && d.Timeout == last.Timeout && d.Settle == last.Settle
+		len(d.Services) == len(last.Services) && d.Strategy.Equal(last.Strategy) && d.Timeout == last.Timeout && d.Settle == last.Settle
 }
 
 // termsOf returns the write that tells the nodes what the operator has agreed to, and keeps the causes of the history.

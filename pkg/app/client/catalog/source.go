@@ -171,7 +171,7 @@ func (d *Draft) TakeOptions(o project.Options) {
 	if o.Selector != nil {
 		d.Selector = *o.Selector
 	}
-	d.SetStrategy(d.Strategy().With(o))
+	d.Strategy = d.Strategy.With(o)
 	if o.Timeout != nil {
 		d.Timeout = *o.Timeout
 	}

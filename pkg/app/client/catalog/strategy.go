@@ -15,15 +15,15 @@ import (
 
 // resetOptions gives the options other than the selector their defaults.
 func (d *Draft) resetOptions() {
-	d.SetStrategy(rollout.Strategy{Parallel: defaultParallel})
+	d.Strategy = rollout.Strategy{Parallel: defaultParallel}
 	d.Timeout, d.Settle = defaultTimeout, defaultSettle
 }
 
 // strategyAfter returns the strategy of a revision for a copy of it. Neither a revert nor a rollback changes which nodes are held back.
 func (c *Catalog) strategyAfter(group string, r rollout.Revision) rollout.Strategy {
-	s := r.Strategy()
+	s := r.Strategy
 	s.Parallel = max(s.Parallel, defaultParallel) // a stored revision may lack its strategy
-	s.Hold = slices.DeleteFunc(slices.Clone(c.Groups[group].Latest().Strategy().Hold), func(name string) bool {
+	s.Hold = slices.DeleteFunc(slices.Clone(c.Groups[group].Latest().Strategy.Hold), func(name string) bool {
 		_, exists := c.Nodes[name]
 		return !exists
 	})
@@ -32,10 +32,10 @@ func (c *Catalog) strategyAfter(group string, r rollout.Revision) rollout.Strate
 
 // checkStrategy refuses a strategy that would not have its effect.
 func (c *Catalog) checkStrategy(d Draft) error {
-	if d.Extended == nil {
+	if d.Strategy.Equal(rollout.Strategy{Parallel: d.Strategy.Parallel}) {
 		return nil
 	}
-	s, selected := d.Strategy(), c.selected(d.Revision)
+	s, selected := d.Strategy, c.selected(d.Revision)
 	for _, name := range s.Hold {
 		if _, exists := c.Nodes[name]; !exists {
 			return fmt.Errorf("cannot hold %s back: %w", name, registry.UnknownError(name))

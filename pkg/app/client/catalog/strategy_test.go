@@ -5,6 +5,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/corebox-os/corebox/pkg/app/rollout"
 	"github.com/corebox-os/corebox/pkg/app/store/records"
 	"github.com/corebox-os/corebox/pkg/model/layout"
 	"github.com/corebox-os/corebox/pkg/model/project"
@@ -22,11 +23,11 @@ func TestAStrategyMustLeaveEachServiceANode(t *testing.T) {
 	o, err := parseOptions([]byte(`{canary: 2, soak: 10m, batch: 10%, by-label: zone, max-failures: 2%, hold: "n2, n1"}`))
 	require.NoError(t, err)
 	d.TakeOptions(o)
-	require.Equal(t, "canary 2; soak 10m0s; batches of 10%; by zone; 2% may fail; holds back n1 n2", d.Strategy().String())
+	require.Equal(t, "canary 2; soak 10m0s; batches of 10%; by zone; 2% may fail; holds back n1 n2", d.Strategy.String())
 	require.NoError(t, c.checkLimits(d))
 
 	d.Services = []project.Placement{{Name: "db"}}
 	require.ErrorContains(t, c.checkLimits(d), "no other node runs service db")
 	d.resetOptions()
-	require.Nil(t, d.Extended)
+	require.Equal(t, rollout.Strategy{Parallel: defaultParallel}, d.Strategy)
 }

@@ -23,7 +23,7 @@ func (r *Reader) previewConfig(ctx context.Context, c *Change) error {
 		_, isUp := r.Catalog.Live[name]
 		switch want := d.For(node.Labels); {
 		case want == r.Catalog.Progress[name].Held[d.Group], !isUp: // the rollout names the nodes that are down
-		case slices.Contains(d.Strategy().Hold, name):
+		case slices.Contains(d.Strategy.Hold, name):
 		case want == "":
 			leaving = append(leaving, node)
 		default:
@@ -72,7 +72,7 @@ func (r *Reader) noteRemaining(ctx context.Context, c *Change, removal plan.Remo
 		switch p, isKnown := previews[name]; {
 		case isKnown && p.Refusal == "":
 			logins[name] = p.Logins
-		case slices.Contains(c.Project.Draft.Strategy().Hold, name):
+		case slices.Contains(c.Project.Draft.Strategy.Hold, name):
 			unknown.Addf(name, unknownFormat, "it is held back")
 		case !isUp:
 			unknown.Addf(name, unknownFormat, "it is down")

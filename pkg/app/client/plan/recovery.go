@@ -160,7 +160,7 @@ func PlanRecovery(lost LostCluster, to Successor) (Recovery, error) {
 	c.holdUpClients()
 	for _, r := range c.Groups {
 		r.Migrates = c.mustMigrate(r)
-		if label := r.Revision.Strategy().ByLabel; label != "" && !r.IsBack && to.Labels[label]+c.Labels[label] == "" {
+		if label := r.Revision.Strategy.ByLabel; label != "" && !r.IsBack && to.Labels[label]+c.Labels[label] == "" {
 			r.notef("it loses the option --by-label %s, because %s lacks that label; set it again when your nodes have it", label, to.Name)
 		}
 	}

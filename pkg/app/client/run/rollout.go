@@ -150,7 +150,7 @@ func (r Runner) AwaitRollout(ctx context.Context, name string, revision int, cha
 	var last *rollout.Status // nil while the store is away
 	return records.Wait(ctx, r.Status.Store, name, revision, func(s rollout.Status) {
 		if last == nil || !slices.Equal(last.Members, s.Members) || last.IsTransaction != s.IsTransaction {
-			patience := stallPatience + s.Target.Strategy().Soak
+			patience := stallPatience + s.Target.Strategy.Soak
 			if s.IsTransaction && s.Live() > 0 {
 				patience += project.LongestTransaction
 			}

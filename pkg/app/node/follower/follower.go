@@ -167,7 +167,7 @@ const withdrawn = "the rollout was halted or superseded"
 
 // take tries the turn's documents and confirms them. If it returns a failure, the caller reverts.
 func (f *follower) take(ctx context.Context, turn rollout.Turn) (failure string, err error) {
-	turn = turn.AsGranted()
+	turn.IsTransaction = false // the trial gets the time that was granted
 	trial := provision.Trial{ID: turn.ID, Timeout: turn.Timeout, Settle: turn.Settle, Restore: turn.Restore, Expiry: turn.Deadline() - 5*time.Second}
 	for _, group := range slices.Sorted(maps.Keys(turn.Moves)) {
 		d := provision.GroupDocument{Group: group, Digest: turn.Moves[group].Digest}
@@ -274,10 +274,12 @@ func (f *follower) fetch(ctx context.Context, name, digest string) ([]byte, erro
 func (f *follower) prolong(ctx context.Context, turn rollout.Turn) error {
 	r, err := f.read(ctx)
 	p, has := r.about(turn)
-	if err != nil || !has || p.Turn.IsProlonged() {
+	if err != nil || !has || p.Turn.IsTransaction {
 		return err
 	}
-	p.Turn = new(p.Turn.Prolonged())
+	prolonged := *p.Turn
+	prolonged.IsTransaction = true
+	p.Turn = &prolonged
 	return f.write(ctx, r, p)
 }
 

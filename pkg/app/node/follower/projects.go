@@ -108,7 +108,7 @@ func (f *follower) attempt(ctx context.Context, turn rollout.Turn) (Reply, error
 			return Reply{}, err
 		}
 	}
-	reply, err := f.machine(ctx, Request{Verb: Revert, Reason: failure, Resume: true, Trial: provision.Trial{ID: turn.ID, Timeout: turn.AsGranted().Reach()}})
+	reply, err := f.machine(ctx, Request{Verb: Revert, Reason: failure, Resume: true, Trial: provision.Trial{ID: turn.ID, Timeout: turn.Reach()}})
 	if err != nil {
 		return Reply{}, err
 	}

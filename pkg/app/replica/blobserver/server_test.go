@@ -235,7 +235,7 @@ func (f *fleet) put(key, value string) {
 func TestADeployerMayUseOnlyTheSelectorInEffect(t *testing.T) {
 	f := newServerFleet(t)
 	stable := rollout.Revision{Number: 1, Selector: f.selector("role=web")}
-	failed := rollout.Revision{Number: 2, Parallel: 1, Timeout: time.Minute, Author: "ci"}
+	failed := rollout.Revision{Number: 2, Strategy: rollout.Strategy{Parallel: 1}, Timeout: time.Minute, Author: "ci"}
 	f.put(keys.Specs+"shop", records.Encode(rollout.Group{Revisions: []rollout.Revision{stable, failed}}))
 	f.put(keys.Rollouts+"shop", records.Encode(rollout.Rollout{Stable: stable, Target: failed, Phase: rollout.Reverted}))
 	for _, test := range []struct {

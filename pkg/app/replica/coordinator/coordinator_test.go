@@ -96,7 +96,7 @@ func (f *fleet) setProject(s project.Service) error {
 	text := project.Manifest{Compose: project.Format, Services: []project.Entry{entry}}.Encode()
 	history := f.open().Groups["shop"]
 	history.Revisions = append(history.Revisions, rollout.Revision{
-		Number: history.Latest().Number + 1, Digest: records.Digest(text), Parallel: 1, Timeout: time.Minute, Services: []project.Placement{entry.Placement},
+		Number: history.Latest().Number + 1, Digest: records.Digest(text), Strategy: rollout.Strategy{Parallel: 1}, Timeout: time.Minute, Services: []project.Placement{entry.Placement},
 	})
 	f.put(keys.Definition("shop", entry.DefinitionID), string(project.Pack(plain)))
 	f.put(keys.Document("shop", records.Digest(text)), string(text))

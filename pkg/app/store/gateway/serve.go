@@ -99,8 +99,9 @@ func (who Deployer) checkSpec(ctx context.Context, name string, put *pb.PutReque
 		return nil, err
 	}
 	err = json.Unmarshal(put.Value, &next)
-	known, _ := json.Marshal(next) // no field can fail
-	if err != nil || !bytes.Equal(known, put.Value) {
+	known, _ := json.Marshal(next)                                                           // no field can fail
+	addsUnknown := !bytes.Equal(next.Unknown, old.Unknown) || next.Latest().HasUnknownKeys() // which a deployer may not be allowed to set
+	if err != nil || !bytes.Equal(known, put.Value) || addsUnknown {
 		return nil, Denial("the revision has fields that this replica does not know")
 	}
 	condition := &pb.Compare{Key: []byte(keys.Specs + name), Target: pb.Compare_MOD, TargetUnion: &pb.Compare_ModRevision{ModRevision: revision}}

@@ -32,7 +32,7 @@ func IsHex(text string, length int) bool {
 
 // CheckLimits refuses a revision whose name or rollout settings are out of bounds.
 func CheckLimits(name string, r rollout.Revision) error {
-	switch s := r.Strategy(); {
+	switch s := r.Strategy; {
 	case s.Parallel < 1 || s.Parallel > MaxParallel:
 		return fmt.Errorf("--parallel takes 1 to %d", MaxParallel)
 	case s.Soak < 0 || s.Soak > MaxSoak:

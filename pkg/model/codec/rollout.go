@@ -1,0 +1,45 @@
+package codec
+
+import "time"
+
+// Revision is the format of rollout.Revision. A strategy that has only "parallel" is stored as that key of the revision.
+// Beside any other strategy that key is 0, for which a coordinator that knows no strategies gives no node a turn.
+var Revision = Format{store: storeRevision, load: loadRevision}
+
+func storeRevision(r *object) {
+	at, strategy := r.index("strategy"), r.get[object]("strategy")
+	parallel := 0
+	if len(strategy.members) == 1 {
+		parallel = strategy.get[int]("parallel")
+		r.delete("strategy")
+	}
+	r.insert(at, "parallel", parallel)
+}
+
+func loadRevision(r *object) {
+	var strategy object
+	r.move("parallel", &strategy, "parallel")
+	if !r.has("strategy") {
+		r.set("strategy", strategy)
+	}
+}
+
+// Turn is the format of rollout.Turn. The timeout of a transaction is stored with transactionTime added, so that every
+// coordinator waits for it. No revision can have so long a timeout.
+var Turn = Format{store: storeTurn, load: loadTurn}
+
+const transactionTime = 24 * time.Hour
+
+func storeTurn(turn *object) {
+	if turn.take[bool]("transaction") {
+		turn.set("timeout", turn.get[time.Duration]("timeout")+transactionTime)
+	}
+}
+
+func loadTurn(turn *object) {
+	turn.delete("transaction")
+	if timeout := turn.get[time.Duration]("timeout"); timeout > transactionTime {
+		turn.set("timeout", timeout-transactionTime)
+		turn.set("transaction", true)
+	}
+}

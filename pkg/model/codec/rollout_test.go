@@ -1,0 +1,52 @@
+package codec_test
+
+import (
+	"math/rand/v2"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/corebox-os/corebox/pkg/app/rollout"
+	"github.com/corebox-os/corebox/pkg/model/project"
+)
+
+func TestEveryRevisionAndTurnComesBack(t *testing.T) {
+	random := rand.New(rand.NewPCG(5, 6))
+	later := func() []byte { return oneOf(random, nil, nil, []byte(`{"later":[1,{"b":2,"a":3}]}`)) }
+	for range 300 {
+		r := rollout.Revision{Number: 1, Routes: []project.Route{randomRoute(random)}, Unknown: later()}
+		r.Services = []project.Placement{{Name: "db", Unknown: later()}}
+		r.Strategy = rollout.Strategy{Parallel: random.IntN(3), Hold: oneOf(random, nil, []string{"n1"}), Unknown: later()}
+		r.Strategy.Canary.Number = random.IntN(2)
+		group := rollout.Group{Revisions: []rollout.Revision{r}, Unknown: later()}
+		require.Equal(t, group, decoded[rollout.Group](t, encoded(t, group)))
+
+		turn := rollout.Turn{Timeout: oneOf(random, time.Second, time.Hour), IsTransaction: oneOf(random, false, true), Unknown: later()}
+		progress := rollout.Progress{Turn: &turn, Unknown: later()}
+		require.Equal(t, progress, decoded[rollout.Progress](t, encoded(t, progress)))
+		require.Equal(t, progress.Unknown, progress.End("n1", nil, "").Unknown)
+	}
+}
+
+func TestAStoredRevisionHasItsSettingsInFields(t *testing.T) {
+	group := storedBy[rollout.Group](t, "0.9.0", "group-application")
+	require.Equal(t, rollout.Strategy{Parallel: 2}, group.Revisions[0].Strategy)
+	r := group.Latest()
+	require.Equal(t, "canary 1; soak 1m0s; 1 at a time; by zone; holds back n3", r.Strategy.String())
+	require.False(t, r.HasUnknownKeys())
+	var names []string
+	for _, route := range r.Routes {
+		require.NoError(t, route.CheckSettings())
+		require.Equal(t, "shop-web shop-web-", route.Upstream+" "+route.Container)
+		if route.IsLocked() {
+			names = append(names, route.Login.User+"@"+route.Name())
+		}
+	}
+	require.Equal(t, []string{"team@admin.test", "@dropped.test", "team@paths.test/api"}, names)
+	require.Equal(t, project.SiteSettings{Redirect: "shop.test", IsOpened: true}, r.Routes[1].SiteSettings)
+
+	turn := storedBy[rollout.Progress](t, "0.9.0", "progress-transaction").Turn
+	require.True(t, turn.IsTransaction)
+	require.Equal(t, 5*time.Minute, turn.Timeout)
+}
