@@ -1,11 +1,9 @@
 package state
 
-import (
-	"github.com/corebox-os/corebox/pkg/app/reconcile/spec"
-)
+import "github.com/corebox-os/corebox/pkg/app/reconcile/spec"
 
 // An OperationJournal is what the end of a move, a backup or a restore has to do, also after a power cut. Each entry is
-// stored BEFORE it is needed. Release 0.5.0 can finish it too.
+// stored BEFORE it is needed.
 type OperationJournal struct {
 	Staging  []string           `json:"staging,omitempty"`  // directories to delete
 	Stopped  []string           `json:"stopped,omitempty"`  // containers to start, in this order

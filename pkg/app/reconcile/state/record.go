@@ -16,13 +16,13 @@ import (
 
 	"github.com/corebox-os/corebox/pkg/app/reconcile/spec"
 	"github.com/corebox-os/corebox/pkg/box/datarecord"
+	"github.com/corebox-os/corebox/pkg/model/codec"
 )
 
 // A Record is what the engine cannot tell, or would forget with a container. Its slices and inner maps are
 // never changed in place.
 //
-// Each fact is stored once. The fields without a JSON name are in the files in which release 0.5.0 has them, where
-// later releases read them too. The others are in project.StateFile.
+// Each fact is stored once. The fields without a JSON name are in files of their own. The others are in project.StateFile.
 type Record struct {
 	Version int `json:"version"`
 
@@ -52,12 +52,13 @@ type Record struct {
 	// Unreported has a sentence for each container whose data in no mount has become a leftover, until a command has shown it.
 	Unreported []string `json:"unreported,omitempty"`
 	// Transaction is the last one, until it has succeeded or another trial begins.
-	Transaction Transaction `json:"transaction,omitzero"`
+	Transaction Transaction   `json:"transaction,omitzero"`
+	Unknown     codec.Unknown `json:",embed"`
 
 	stored map[string]string // the files as this process has last read or written them; clones share it
 }
 
-// A Definition identifies a service's definition. Release 0.6.0 records only the image.
+// A Definition identifies a service's definition. An old record has only the image.
 type Definition struct {
 	spec.Image
 	Digest   string `json:"digest,omitempty"`
@@ -104,6 +105,7 @@ type Data struct {
 	Deleted []string `json:"deleted,omitempty"`
 	// File says of each place whether it has its data. boxd and noded read that too.
 	datarecord.File
+	Unknown codec.Unknown `json:",embed"`
 }
 
 // Has reports whether one of the places is at a location.
@@ -167,9 +169,10 @@ type Run struct {
 	// Preparation stays until it is known to have ended well, or until the data is replaced.
 	Preparation Preparation `json:"preparation,omitzero"`
 	// KeepsImage says that it runs the image of a failed revision.
-	KeepsImage  bool   `json:"keepsImage,omitempty"`
-	HasLeft     bool   `json:"hasLeft,omitempty"` // a plan has been without it since
-	AdoptedFrom string `json:"adoptedFrom,omitempty"`
+	KeepsImage  bool          `json:"keepsImage,omitempty"`
+	HasLeft     bool          `json:"hasLeft,omitempty"` // a plan has been without it since
+	AdoptedFrom string        `json:"adoptedFrom,omitempty"`
+	Unknown     codec.Unknown `json:",embed"`
 }
 
 // A TrialRecord is what the last trial is judged by, and what it has done that its revert cannot undo.
@@ -196,9 +199,10 @@ type TrialRecord struct {
 	Crashes []Crash   `json:"crashes,omitempty"`
 	Doubts  []string  `json:"doubts,omitempty"` // a sentence for each thing that it has accepted without having seen it work
 
-	Donors []Donor           `json:"donors,omitempty"`
-	Traces []string          `json:"traces,omitempty"` // a sentence for each migration that it has begun
-	Output map[string]string `json:"output,omitempty"` // the last of the services that failed, redacted
+	Donors  []Donor           `json:"donors,omitempty"`
+	Traces  []string          `json:"traces,omitempty"` // a sentence for each migration that it has begun
+	Output  map[string]string `json:"output,omitempty"` // the last of the services that failed, redacted
+	Unknown codec.Unknown     `json:",embed"`
 }
 
 // A Donor is a container of `docker compose up` that a trial replaces, and that its revert brings back.
@@ -256,7 +260,7 @@ type Start struct {
 func (r Record) NoteStart(containers Containers, start Start) {
 	name, image := containers[0].Service, containers[0].Image
 	before := r.Data[name]
-	now := Data{Repository: image.Repository(), Writable: slices.Clone(before.Writable), Succeeds: before.Succeeds, File: before.File}
+	now := Data{Repository: image.Repository(), Writable: slices.Clone(before.Writable), Succeeds: before.Succeeds, File: before.File, Unknown: before.Unknown}
 	for _, c := range containers {
 		now.Targets = append(now.Targets, c.Targets...)
 		for _, p := range c.Mounts {

@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/corebox-os/corebox/pkg/app/reconcile/spec"
+	"github.com/corebox-os/corebox/pkg/model/codec"
 )
 
 // A Restore replaces the data of a service that the node runs, as a part of one revision's trial.
@@ -22,8 +23,9 @@ type Restore struct {
 	Displaced *Provenance `json:"displaced,omitempty"`
 	// Previous is the restore that can be undone if this restore fails. It has no Previous of its own.
 	Previous *Restore `json:"previous,omitempty"`
-	// Earlier are the restores before Previous, newest first. They have neither of these two fields. Release 0.6.0 drops them.
-	Earlier []Restore `json:"earlier,omitempty"`
+	// Earlier are the restores before Previous, newest first. They have neither of these two fields.
+	Earlier []Restore     `json:"earlier,omitempty"`
+	Unknown codec.Unknown `json:",embed"`
 }
 
 // A Phase is how far a Restore has come.

@@ -15,19 +15,30 @@ import (
 	"github.com/corebox-os/corebox/pkg/app/reconcile/spec"
 	"github.com/corebox-os/corebox/pkg/base/atomicfile"
 	"github.com/corebox-os/corebox/pkg/box/projectdir"
+	"github.com/corebox-os/corebox/pkg/model/codec"
 	"github.com/corebox-os/corebox/pkg/model/project"
 )
 
-// version is the format of a Record. A new field needs no new version unless an earlier release must not ignore it.
+// version is the format of a Record. A new field needs no new version; see codec.CheckNeeds.
 const version = 1
 
-// The files of a Record that release 0.5.0 knows.
+// The files of a Record beside project.StateFile.
 const (
 	dataPrefix    = "places."  // + the service
 	volumesPrefix = "volumes." // + the service
 	consentsFile  = "consents.json"
 	imagesFile    = "images.json"
 )
+
+type plainRecord Record // without the methods, which would call themselves
+
+// MarshalJSON returns the content of project.StateFile.
+func (r Record) MarshalJSON() ([]byte, error) { return codec.Record.Encode(plainRecord(r)) }
+
+// UnmarshalJSON undoes MarshalJSON.
+func (r *Record) UnmarshalJSON(text []byte) error {
+	return codec.Record.Decode(text, (*plainRecord)(r))
+}
 
 // An UnreadableError is about state that exists, and cannot be read. It never means "nothing there".
 type UnreadableError struct {
@@ -69,8 +80,10 @@ func Load(l projectdir.Local) (Record, error) {
 	if r.Version != version {
 		failure = fmt.Errorf("cannot read %s: it has version %d; update the node to the release that wrote it", l.Path(project.StateFile), r.Version)
 	}
+	if err := codec.CheckNeeds(r.Unknown); err != nil {
+		failure = fmt.Errorf("cannot read %s: %w; update the node to the release that wrote it", l.Path(project.StateFile), err)
+	}
 	r = r.Clone()
-	delete(r.Settled, TransactionMark)
 	failure = cmp.Or(failure, Read(l, consentsFile, &r.Consents), Read(l, imagesFile, &r.Images))
 	failure = cmp.Or(failure, readEach(l, dataPrefix, r.Data), readEach(l, volumesPrefix, r.Volumes))
 	r.stored = r.files()
@@ -108,7 +121,7 @@ func (r Record) dataFiles() map[string]string {
 
 func (r Record) files() map[string]string {
 	files := r.dataFiles()
-	files[project.StateFile] = string(spec.Encode(r.marked()))
+	files[project.StateFile] = string(spec.Encode(r))
 	files[consentsFile] = string(spec.Encode(r.Consents))
 	files[imagesFile] = string(spec.Encode(r.Images))
 	return files

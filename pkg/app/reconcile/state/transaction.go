@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/corebox-os/corebox/pkg/app/reconcile/spec"
+	"github.com/corebox-os/corebox/pkg/model/codec"
 )
 
 // A Transaction is the record of a project.Transaction. Each Step is stored BEFORE anything relies on it.
@@ -40,7 +41,8 @@ type Transaction struct {
 	// WayBack is known from the step Returning on.
 	WayBack WayBack `json:"wayBack,omitzero"`
 	// Return is complete at the step Undone.
-	Return Return `json:"return,omitzero"`
+	Return  Return        `json:"return,omitzero"`
+	Unknown codec.Unknown `json:",embed"`
 }
 
 // A TransactionStep is how far a Transaction has come. The zero value says that there is none.
@@ -57,7 +59,7 @@ const (
 	Undone      TransactionStep = "undone"       // it has ended, and its turn must not begin it again
 )
 
-// TransactionMark takes the place of a service's name where only a transaction may leave an entry.
+// TransactionMark names the mark of the boot in which a transaction has begun. No service has that name.
 const TransactionMark = "+transaction"
 
 // Past has the parts of a Record that describe the data, and so go back with it.
@@ -109,18 +111,6 @@ func (r *Record) NoteRollBack(way WayBack) {
 	r.Unreported = nil // the old containers have their files again
 	r.Transaction.Step, r.Transaction.Before, r.Transaction.HasLeftovers = Returning, nil, len(way.Leftovers) > 0
 	r.Transaction.WayBack = way
-}
-
-// marked returns the record as project.StateFile has it.
-//
-// Release 0.8.0 lets clients in during a transaction, so no later boot may roll that back. It drops the unknown field when it
-// writes the file, but writes only after a change. Each of its boots deletes the entries of Settled that name no service.
-func (r Record) marked() Record {
-	r.Settled = cloneMap(r.Settled)
-	if r.Transaction.IsOpen() {
-		r.Settled[TransactionMark] = Definition{}
-	}
-	return r
 }
 
 // EntranceFacts are the facts that only transactions depend on.
