@@ -23,8 +23,8 @@ type Batch struct {
 func (b Batch) isCanary(node string) bool { return b.IsCanary && slices.Contains(b.Nodes, node) }
 
 // HasCanary reports whether the rollout waits for a node to prove its assignment of the latest revision.
-func (r Rollout) HasCanary(node, ref string) bool {
-	return r.Phase == Rolling && r.Batch.isCanary(node) && documentOf(ref) == r.Target.Digest
+func (r Rollout) HasCanary(node string, ref project.AssignmentRef) bool {
+	return r.Phase == Rolling && r.Batch.isCanary(node) && ref.Document == r.Target.Digest
 }
 
 // hasBatches is false for a revision that stops, starts or removes services, or moves their data. Services would be down while it waits.
@@ -47,12 +47,12 @@ func (r Revision) continues(earlier Rollout) bool {
 }
 
 // admits reports whether the strategy lets a node take a turn that is due.
-func (d decider) admits(group string, n Node, digest string) bool {
+func (d decider) admits(group string, n Node, next project.AssignmentRef) bool {
 	r := d.Rollouts[group]
 	if d.isOnPause(group) {
 		return false
 	}
-	return !r.hasBatches() || slices.Contains(r.Batch.Nodes, n.Name) || !d.needsSlot(group, n, digest)
+	return !r.hasBatches() || slices.Contains(r.Batch.Nodes, n.Name) || !d.needsSlot(group, n, next)
 }
 
 // nextBatch returns the batch that follows, unless the present batch goes on.
@@ -111,7 +111,7 @@ func (d decider) chooseBatch(group string, due []Node) Batch {
 		// A node that leaves the group proves nothing, and neither does a node that has failed before.
 		proving := slices.DeleteFunc(slices.Clone(due), func(n Node) bool {
 			_, hasFailed := n.Progress.Failures[group]
-			return hasFailed || r.Target.For(n.Labels) == ""
+			return hasFailed || r.Target.For(n.Labels).IsZero()
 		})
 		if len(proving) > 0 {
 			due = proving
@@ -159,7 +159,7 @@ func (s State) size(group string) (size int) {
 		revision = s.Rollouts[group].Stable
 	}
 	for _, n := range s.Nodes {
-		if revision.For(n.Labels) != "" {
+		if !revision.For(n.Labels).IsZero() {
 			size++
 		}
 	}
@@ -188,5 +188,5 @@ func (n Node) hasTurnIn(group string) bool {
 // hasChanged reports whether a node has confirmed a turn towards the latest revision, which gives it something else than the stable one.
 func (n Node) hasChanged(group string, r Rollout) bool {
 	target := r.Target.For(n.Labels)
-	return n.Progress != nil && target != r.Stable.For(n.Labels) && documentOf(n.Progress.Held[group]) == documentOf(target)
+	return n.Progress != nil && target != r.Stable.For(n.Labels) && n.Progress.Held[group].Document == target.Document
 }

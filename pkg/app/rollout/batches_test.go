@@ -133,7 +133,7 @@ func (f *fleet) do(command string) {
 func (f *fleet) describe() string {
 	var have, turns string
 	for _, n := range f.Nodes {
-		if documentOf(n.Progress.Held["v"]) == f.Rollouts["v"].Target.Digest {
+		if n.Progress.Held["v"].Document == f.Rollouts["v"].Target.Digest {
 			have += n.Name
 		}
 		if n.Progress.Turn != nil {
@@ -248,7 +248,7 @@ func (a *auditor) check(n *Node, _ Turn) {
 	for _, other := range a.Nodes {
 		_, isSick := a.sick[other.Name]
 		hasFailed := other.Progress.Failures["v"].Revision == r.Target.Number
-		if hasFailed || isSick && other.Online && other.Progress.Held["v"] == r.Target.Digest {
+		if hasFailed || isSick && other.Online && other.Progress.Held["v"].Document == r.Target.Digest {
 			troubled++
 		}
 		if other.Progress.Turn != nil {
@@ -348,7 +348,7 @@ func TestRandomStrategies(t *testing.T) {
 				if slices.Contains(a.strategy.Hold, n.Name) {
 					want = "v1"
 				}
-				require.Equal(t, want, n.Progress.Held["v"], "%s, with %v", n.Name, options)
+				require.Equal(t, want, n.Progress.Held["v"].String(), "%s, with %v", n.Name, options)
 			}
 			ends[status.Phase]++
 		})

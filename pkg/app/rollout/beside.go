@@ -10,7 +10,9 @@ import (
 
 // sharesNode reports whether a node's next turn in a group could run beside those of other projects.
 func (d decider) sharesNode(group string, n Node) bool {
-	isConfig := func(digest string) bool { return digest != "" && documentOf(digest) == digest }
+	isConfig := func(a project.AssignmentRef) bool {
+		return !a.IsZero() && a == project.AssignmentRef{Document: a.Document}
+	}
 	return n.Online && !isConfig(n.Progress.Held[group]) && !isConfig(d.Rollouts[group].Goal().For(n.Labels))
 }
 
@@ -41,6 +43,6 @@ func (d decider) projectOf(turn Turn, n Node) string {
 }
 
 // needsSlot reports whether a turn counts against a group's Parallel.
-func (d decider) needsSlot(group string, n Node, digest string) bool {
-	return !d.sharesNode(group, n) || !d.plan(group).ChangesNothing(d.node(group, n), project.ParseAssignmentRef(digest))
+func (d decider) needsSlot(group string, n Node, next project.AssignmentRef) bool {
+	return !d.sharesNode(group, n) || !d.plan(group).ChangesNothing(d.node(group, n), next)
 }

@@ -124,5 +124,5 @@ func (d decider) harmed(group string) (Failure, bool) {
 		return Failure{}, false
 	}
 	reason := describeAilment(lasting[0]) + d.describeBudget(group, troubled)
-	return Failure{Node: lasting[0].Node, Revision: target.Number, Digest: target.Digest, Reason: reason, Count: 1}, true
+	return Failure{Node: lasting[0].Node, Revision: target.Number, Assignment: project.AssignmentRef{Document: target.Digest}, Reason: reason, Count: 1}, true
 }

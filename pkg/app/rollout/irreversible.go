@@ -35,7 +35,7 @@ func (d decider) whatStays(group string) (note string, mustPause bool) {
 // isAheadOfStable reports whether a node has a Compose project of a later revision than the stable one. Its way back is
 // a revert, which guards its data, also if that revision was not the last.
 func (d decider) isAheadOfStable(group string, n Node) bool {
-	stable, held := d.Rollouts[group].Stable, documentOf(n.Progress.Held[group])
+	stable, held := d.Rollouts[group].Stable, n.Progress.Held[group].Document
 	return held != stable.Digest && slices.ContainsFunc(d.Groups[group].Revisions, func(r Revision) bool {
 		return r.Number > stable.Number && r.Digest == held && len(r.Services) > 0
 	})

@@ -110,7 +110,7 @@ func (s *site) rest() {
 
 // after returns what a node runs in its turn.
 func (s *site) after(n *Node) (apps []app) {
-	ref := project.ParseAssignmentRef(n.Progress.Turn.Moves["v"].Digest)
+	ref := n.Progress.Turn.Moves["v"].Assignment
 	for i, a := range s.documents[ref.Document] {
 		if ref.Services.Has(i) {
 			apps = append(apps, a)
@@ -159,7 +159,7 @@ func (s *site) inUse(n *Node) []app {
 	if h := s.known.Handoffs["v"]; h.From == n.Name {
 		apps = slices.DeleteFunc(apps, func(a app) bool { return slices.Contains(h.Services, a.name) })
 	}
-	held := project.Assignment{Document: documentOf(n.Progress.Held["v"])}
+	held := project.Assignment{Document: n.Progress.Held["v"].Document}
 	return slices.DeleteFunc(apps, func(a app) bool {
 		queued := a.lock != "" && slices.Contains(s.known.Queues[n.Name], a.lock)
 		barred := s.known.Bars[n.Name]["v"].Covers(held, project.Assigned{DefinitionID: a.definitionID()})
@@ -210,12 +210,11 @@ func (s *site) write() {
 		return
 	}
 	for _, n := range s.Nodes {
-		refs := []string{n.Progress.Held["v"]}
+		refs := []project.AssignmentRef{n.Progress.Held["v"]}
 		if n.Progress.Turn != nil {
-			refs = append(refs, n.Progress.Turn.Moves["v"].Digest)
+			refs = append(refs, n.Progress.Turn.Moves["v"].Assignment)
 		}
-		for _, text := range refs {
-			ref := project.ParseAssignmentRef(text)
+		for _, ref := range refs {
 			for i, a := range s.documents[r.Target.Digest] {
 				if ref.Document == r.Target.Digest && ref.Services.Has(i) && a.volume != "" {
 					s.wrote[a.program] = a.data()

@@ -53,7 +53,7 @@ func (s decider) nextTurn(groups []string) (Step, bool) {
 				return Step{Node: n.Name, Progress: next}, true
 			}
 			for group, move := range p.Turn.Moves {
-				if s.needsSlot(group, n, move.Digest) {
+				if s.needsSlot(group, n, move.Assignment) {
 					busy[group] = append(busy[group], n)
 				}
 			}
@@ -127,7 +127,7 @@ func (s decider) advance(name string) (Rollout, bool) {
 	}
 	// A document that no node has tried must not become what later failures are reverted to.
 	tried := r.Target.Digest == "" || r.Target.Digest == r.Stable.Digest ||
-		slices.ContainsFunc(s.Nodes, func(n Node) bool { return n.Progress != nil && documentOf(n.Progress.Held[name]) == r.Target.Digest })
+		slices.ContainsFunc(s.Nodes, func(n Node) bool { return n.Progress != nil && n.Progress.Held[name].Document == r.Target.Digest })
 	switch {
 	case status.Busy(), r.Batch.IsCanary, len(s.ailments(name)) > 0:
 		return r, false
@@ -176,7 +176,7 @@ func (n Node) failure(group string, r Rollout) (Failure, bool) {
 	}
 	f, failed := n.Progress.Failures[group]
 	f.Node = n.Name
-	return f, failed && f.Revision == r.Target.Number && leadsTo(f.Digest, r.Goal().For(n.Labels))
+	return f, failed && f.Revision == r.Target.Number && f.Assignment.LeadsTo(r.Goal().For(n.Labels))
 }
 
 // supervise ends a turn that takes too long, and cancels one that has lost its purpose.
@@ -204,7 +204,7 @@ func (s State) isOutdated(group string, n Node) bool {
 	}
 	move, inTurn := n.Progress.moveOf(group)
 	_, exists := s.Groups[group]
-	return inTurn && (!exists || !leadsTo(move.Digest, s.Rollouts[group].Goal().For(n.Labels)))
+	return inTurn && (!exists || !move.Assignment.LeadsTo(s.Rollouts[group].Goal().For(n.Labels)))
 }
 
 // retryDelay is the pause after failures that did not halt a rollout, because it was over.
@@ -220,19 +220,19 @@ func (s decider) grantStop(p *Progress, n Node, groups []string, busy map[string
 		if !needed || !due {
 			continue
 		}
-		r, digest := s.Rollouts[name], ref.String()
-		if r.Goal().For(n.Labels) == "" {
-			digest = ""
+		r, next := s.Rollouts[name], ref
+		if r.Goal().For(n.Labels).IsZero() {
+			next = project.AssignmentRef{}
 		}
 		f, failed := n.failure(name, r)
 		_, barred := s.known.Bars[n.Name][name]
 		switch {
-		case failed && f.Digest == digest && n.Age < retryDelay(f.Count):
+		case failed && f.Assignment == next && n.Age < retryDelay(f.Count):
 		case (r.Phase == Paused || s.isOnPause(name)) && !barred: // no successor has started
 		case r.Phase == Rolling && !barred && s.mustWait(name, n, busy[name]):
 		default:
 			// It has no settle time, because the other services may suffer until the successor runs.
-			p.Turn = &Turn{Moves: map[string]Move{name: {r.Target.Number, digest}}, Timeout: r.Limits().Timeout, Restore: r.Phase != Rolling || barred}
+			p.Turn = &Turn{Moves: map[string]Move{name: {r.Target.Number, next}}, Timeout: r.Limits().Timeout, Restore: r.Phase != Rolling || barred}
 			return true
 		}
 	}
@@ -247,7 +247,7 @@ func (s decider) grantStop(p *Progress, n Node, groups []string, busy map[string
 // shares no turn: the failure of another group would count as its own.
 func (s decider) grant(p *Progress, n Node, groups []string, busy map[string][]Node) bool {
 	var outdated, behind []string
-	stages := map[string]string{}
+	stages := map[string]project.AssignmentRef{}
 	for _, name := range groups {
 		r, held := s.Rollouts[name], p.Held[name]
 		f, failed := n.failure(name, r)
@@ -255,12 +255,12 @@ func (s decider) grant(p *Progress, n Node, groups []string, busy map[string][]N
 		if held == r.Goal().For(n.Labels) || backsOff || s.skips(name, n) {
 			continue
 		}
-		digest, due := s.stage(name, n)
-		stages[name] = digest
+		next, due := s.stage(name, n)
+		stages[name] = next
 		isProject := len(r.Goal().Services) > 0 || s.sharesNode(name, n)
 		switch {
-		case !due, !s.admits(name, n, digest):
-		case held != "" && held != r.Stable.For(n.Labels) && !isProject:
+		case !due, !s.admits(name, n, next):
+		case !held.IsZero() && held != r.Stable.For(n.Labels) && !isProject:
 			outdated = append(outdated, name)
 		default:
 			behind = append(behind, name)
@@ -280,8 +280,8 @@ func (s decider) grant(p *Progress, n Node, groups []string, busy map[string][]N
 		r := s.Rollouts[name]
 		p.Turn.Moves[name] = Move{r.Target.Number, stages[name]}
 		p.Turn.Timeout, p.Turn.Settle = max(p.Turn.Timeout, r.timeout()), max(p.Turn.Settle, r.Limits().Settle)
-		hasChange := p.Held[name] != "" || r.Phase == Reverting
-		cameFromTarget := leadsTo(p.Held[name], r.Target.For(n.Labels)) || s.isAheadOfStable(name, n) || project.ParseAssignmentRef(p.Held[name]).OnlyStops()
+		hasChange := !p.Held[name].IsZero() || r.Phase == Reverting
+		cameFromTarget := p.Held[name].LeadsTo(r.Target.For(n.Labels)) || s.isAheadOfStable(name, n) || p.Held[name].OnlyStops()
 		p.Turn.Restore = p.Turn.Restore && r.goesBack() && cameFromTarget && hasChange
 	}
 	return true

@@ -13,6 +13,7 @@ import (
 
 	"github.com/corebox-os/corebox/pkg/app/store/stage"
 	"github.com/corebox-os/corebox/pkg/cluster/registry"
+	"github.com/corebox-os/corebox/pkg/model/project"
 	"github.com/corebox-os/corebox/pkg/testbed/need"
 )
 
@@ -42,14 +43,14 @@ func (w *world) set(name, digest, selects string, parallel int) {
 }
 
 func (w *world) end(n *Node, reason string) {
-	held := map[string]string{}
+	held := map[string]project.AssignmentRef{}
 	maps.Copy(held, n.Progress.Held)
 	for group, move := range n.Progress.Turn.Moves {
 		if reason == "" && !n.Progress.Turn.Cancelled {
-			held[group] = move.Digest
+			held[group] = move.Assignment
 		}
 	}
-	maps.DeleteFunc(held, func(_, digest string) bool { return digest == "" })
+	maps.DeleteFunc(held, func(_ string, a project.AssignmentRef) bool { return a.IsZero() })
 	n.Progress, n.Age = new(n.Progress.End(n.Name, held, reason)), 0
 }
 
@@ -97,7 +98,7 @@ func (w *world) checkGrant(n *Node, turn Turn) {
 				w.t.Fatalf("%s gets a turn in %s after %s has failed", n.Name, group, other.Name)
 			}
 		}
-		if busy > r.Limits().Strategy.Parallel || !n.Online || !leadsTo(move.Digest, r.Goal().For(n.Labels)) || move.Digest == n.Progress.Held[group] {
+		if busy > r.Limits().Strategy.Parallel || !n.Online || !move.Assignment.LeadsTo(r.Goal().For(n.Labels)) || move.Assignment == n.Progress.Held[group] {
 			w.t.Fatalf("%+v gets %+v as number %d in %+v", n, turn, busy, r)
 		}
 	}
@@ -110,10 +111,15 @@ func (w *world) describe() string {
 		words = append(words, string(w.Rollouts[name].Phase))
 	}
 	for _, n := range w.Nodes {
-		word := n.Name + ":" + strings.Join(slices.Sorted(maps.Values(n.Progress.Held)), "+")
+		var held []string
+		for _, assignment := range n.Progress.Held {
+			held = append(held, assignment.String())
+		}
+		slices.Sort(held)
+		word := n.Name + ":" + strings.Join(held, "+")
 		if turn := n.Progress.Turn; turn != nil {
 			for _, group := range slices.Sorted(maps.Keys(turn.Moves)) {
-				word += ">" + turn.Moves[group].Digest
+				word += ">" + turn.Moves[group].Assignment.String()
 			}
 			word += map[bool]string{true: "!"}[turn.Restore] + map[bool]string{true: "?"}[turn.Cancelled]
 		}
@@ -207,7 +213,7 @@ func (w *world) finish() {
 func (w *world) attempt(n *Node) {
 	reason := ""
 	for _, move := range n.Progress.Turn.Moves {
-		if move.Digest == "bad" {
+		if move.Assignment.Document == "bad" {
 			reason = "broken"
 		}
 	}

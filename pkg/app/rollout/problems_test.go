@@ -59,8 +59,8 @@ func TestAdviceOnALostNodeSparesTheDataOfOthers(t *testing.T) {
 
 func TestAGroupThatOnlyNodesHaveIsShownUntilItIsDeleted(t *testing.T) {
 	w := newWorld(t, 3)
-	w.node("a").Progress.Held = map[string]string{"v": "v1"}
-	w.node("c").Progress.Held = map[string]string{"v": "v2"}
+	w.node("a").Progress.Held = map[string]project.AssignmentRef{"v": {Document: "v1"}}
+	w.node("c").Progress.Held = map[string]project.AssignmentRef{"v": {Document: "v2"}}
 	w.do("off c")
 	s := w.Status("v")
 	if !slices.Equal(w.Names(), []string{"v"}) || s.Phase != Orphaned || !s.Settled() || s.Gone() {

@@ -27,19 +27,12 @@ func (r Revision) assignedTo(labels registry.Labels) (set project.Set) {
 	return set
 }
 
-// documentOf takes what For returns, or what a node holds.
-func documentOf(digest string) string { return project.ParseAssignmentRef(digest).Document }
-
-func leadsTo(digest, goal string) bool {
-	return project.ParseAssignmentRef(digest).LeadsTo(project.ParseAssignmentRef(goal))
-}
-
 // has returns the services that a node has as a revision defines them.
 func (n Node) has(group string, r Revision) project.Set {
 	if n.Progress == nil {
 		return 0
 	}
-	held := project.ParseAssignmentRef(n.Progress.Held[group])
+	held := n.Progress.Held[group]
 	if held.Document != r.Digest {
 		return 0
 	}
@@ -73,10 +66,10 @@ func (d decider) node(group string, n Node) stage.Node {
 	if n.Progress == nil {
 		return staged
 	}
-	staged.Held = project.ParseAssignmentRef(n.Progress.Held[group])
+	staged.Held = n.Progress.Held[group]
 	move, inTurn := n.Progress.moveOf(group)
-	staged.Trying, staged.Leaving = project.ParseAssignmentRef(move.Digest), inTurn && move.Digest == ""
-	staged.Failed = project.ParseAssignmentRef(n.Progress.Failures[group].Digest)
+	staged.Trying, staged.Leaving = move.Assignment, inTurn && move.Assignment.IsZero()
+	staged.Failed = n.Progress.Failures[group].Assignment
 	return staged
 }
 
@@ -97,14 +90,14 @@ func (d decider) plan(group string) stage.Plan {
 }
 
 // stage returns what a node's next turn in a group brings it to, or false if it has to wait for others.
-func (d decider) stage(group string, n Node) (digest string, due bool) {
+func (d decider) stage(group string, n Node) (_ project.AssignmentRef, due bool) {
 	r := d.Rollouts[group]
 	if len(r.Goal().Services) == 0 {
 		return r.Goal().For(n.Labels), r.Phase != Paused && len(d.ailments(group)) == 0
 	}
 	_, mustStop, _ := d.prepare(group, n)
 	ref, due := d.plan(group).Next(d.node(group, n))
-	return ref.String(), due && !mustStop && r.Phase != Paused && !d.spreadsHarm(group, n, ref)
+	return ref, due && !mustStop && r.Phase != Paused && !d.spreadsHarm(group, n, ref)
 }
 
 // prepare is that of the group's plan.
@@ -210,7 +203,7 @@ func (s decider) stranded(group string) (Failure, bool) {
 			owes := target.assignedTo(n.Labels).Has(i) && !n.has(group, target).Has(i)
 			if owes && !n.Online && !inTurn {
 				reason := fmt.Sprintf("the node is down, and the service %s has to run on it first", service.Name)
-				return Failure{Node: n.Name, Revision: target.Number, Digest: target.For(n.Labels), Reason: reason, Count: 1}, true
+				return Failure{Node: n.Name, Revision: target.Number, Assignment: target.For(n.Labels), Reason: reason, Count: 1}, true
 			}
 		}
 	}

@@ -127,7 +127,7 @@ func TestRandomProjectsRollOutInOrder(t *testing.T) {
 
 func (w *world) checkOrder(n *Node) {
 	target := w.Rollouts["v"].Target
-	gets := project.ParseAssignmentRef(n.Progress.Turn.Moves["v"].Digest).Services
+	gets := n.Progress.Turn.Moves["v"].Assignment.Services
 	for i, service := range target.Services {
 		for _, name := range service.After {
 			j := slices.IndexFunc(target.Services, func(p project.Placement) bool { return p.Name == name })

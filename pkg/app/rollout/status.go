@@ -4,6 +4,8 @@ import (
 	"cmp"
 	"fmt"
 	"slices"
+
+	"github.com/corebox-os/corebox/pkg/model/project"
 )
 
 // A Standing is where a node is with respect to a group's goal.
@@ -56,14 +58,14 @@ func (s State) Status(name string) Status {
 		if n.Progress != nil {
 			p = *n.Progress
 		}
-		m := Member{Node: n.Name, Standing: Waiting, Selected: want != "", Revision: r.number(p.Held[name]), Down: !n.Online, Kept: describeKept(p.Kept[name])}
+		m := Member{Node: n.Name, Standing: Waiting, Selected: !want.IsZero(), Revision: r.number(p.Held[name]), Down: !n.Online, Kept: describeKept(p.Kept[name])}
 		f, failed := n.failure(name, r)
 		_, inTurn := p.moveOf(name)
 		m.Reason = r.Ailing[n.Name]
 		switch {
 		case inTurn:
 			m.Standing = Applying
-		case p.Held[name] == want && want == "":
+		case p.Held[name] == want && want.IsZero():
 			continue
 		case p.Held[name] == want:
 			m.Standing = Current
@@ -88,12 +90,12 @@ func (s State) Status(name string) Status {
 	return status
 }
 
-func (r Rollout) number(digest string) int {
-	if digest == "" {
+func (r Rollout) number(held project.AssignmentRef) int {
+	if held.IsZero() {
 		return 0
 	}
 	for _, revision := range []Revision{r.Goal(), r.Stable, r.Target} {
-		if revision.Digest == documentOf(digest) {
+		if revision.Digest == held.Document {
 			return revision.Number
 		}
 	}

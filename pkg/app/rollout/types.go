@@ -46,15 +46,14 @@ type Revision struct {
 // Allowance returns the time that a node has to become healthy with this revision.
 func (r Revision) Allowance() time.Duration { return cmp.Or(r.Patience, r.Timeout) }
 
-// For returns the digest of the document that a node should have, or "" for none. For a Compose
-// project it adds which services the node runs, and needs the labels that placement adds.
-func (r Revision) For(labels registry.Labels) string {
+// For returns what a node should have, which may be nothing. For a Compose project it needs the labels that placement adds.
+func (r Revision) For(labels registry.Labels) project.AssignmentRef {
 	assigned := r.assignedTo(labels)
 	runsNothing := len(r.Services) > 0 && assigned == 0
 	if !r.Selector.Matches(labels) || runsNothing {
-		return ""
+		return project.AssignmentRef{}
 	}
-	return project.AssignmentRef{Document: r.Digest, Services: assigned}.String()
+	return project.AssignmentRef{Document: r.Digest, Services: assigned}
 }
 
 // Selects reports whether the selector matches a node, also by the labels that placement adds, such as the node's name.
@@ -136,17 +135,17 @@ func (r Rollout) Goal() Revision {
 
 // A Failure is a turn that did not succeed.
 type Failure struct {
-	Node     string `json:"node"`
-	Revision int    `json:"revision"` // the group's Target at the time
-	Digest   string `json:"digest"`   // what the node was to have
-	Reason   string `json:"reason"`
-	Count    int    `json:"count"` // in a row
+	Node       string                `json:"node"`
+	Revision   int                   `json:"revision"` // the group's Target at the time
+	Assignment project.AssignmentRef `json:"digest"`   // what the node was to have
+	Reason     string                `json:"reason"`
+	Count      int                   `json:"count"` // in a row
 }
 
 // A Move is the part of a turn that concerns one group.
 type Move struct {
-	Revision int    `json:"revision"` // the group's Target at the time
-	Digest   string `json:"digest"`   // empty to leave the group
+	Revision   int                   `json:"revision"` // the group's Target at the time
+	Assignment project.AssignmentRef `json:"digest"`   // zero to leave the group
 }
 
 // A Turn is a node's permission to change. It holds a slot in each of its groups.
@@ -179,9 +178,9 @@ func (t Turn) Deadline() time.Duration {
 // Progress is what a node has and does. The node and the coordinator write it, by
 // compare-and-swap.
 type Progress struct {
-	Held     map[string]string  `json:"held,omitempty"` // by group, the digest of the confirmed document
-	Turn     *Turn              `json:"turn,omitempty"`
-	Failures map[string]Failure `json:"failures,omitempty"` // by group
+	Held     map[string]project.AssignmentRef `json:"held,omitempty"` // by group, what the node has confirmed
+	Turn     *Turn                            `json:"turn,omitempty"`
+	Failures map[string]Failure               `json:"failures,omitempty"` // by group
 	// Beside are the turns of further projects. There are none without Turn.
 	Beside []Turn `json:"beside,omitempty"`
 	// Kept has, by group and service, the digests of the images that a revert has left on their data.
@@ -220,7 +219,7 @@ const maxReason = 2000
 
 // End returns the progress after its turn has ended: with a reason, in failure. The failure
 // of a cancelled turn does not count.
-func (p Progress) End(node string, held map[string]string, reason string) Progress {
+func (p Progress) End(node string, held map[string]project.AssignmentRef, reason string) Progress {
 	next := Progress{Held: held, Kept: p.Kept, Failures: map[string]Failure{}, Unknown: p.Unknown}
 	maps.Copy(next.Failures, p.Failures)
 	if len(p.Beside) > 0 {
@@ -235,11 +234,11 @@ func (p Progress) End(node string, held map[string]string, reason string) Progre
 		if reason == "" {
 			continue
 		}
-		if last.Revision != move.Revision || last.Digest != move.Digest {
+		if last.Revision != move.Revision || last.Assignment != move.Assignment {
 			last.Count = 0
 		}
 		line := fmt.Sprintf("%.*s", maxReason, strings.Join(strings.Fields(reason), " "))
-		next.Failures[group] = Failure{node, move.Revision, move.Digest, line, last.Count + 1}
+		next.Failures[group] = Failure{node, move.Revision, move.Assignment, line, last.Count + 1}
 	}
 	return next
 }

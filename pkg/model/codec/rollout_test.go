@@ -50,3 +50,15 @@ func TestAStoredRevisionHasItsSettingsInFields(t *testing.T) {
 	require.True(t, turn.IsTransaction)
 	require.Equal(t, 5*time.Minute, turn.Timeout)
 }
+
+func TestAStoredProgressHasItsAssignmentsInFields(t *testing.T) {
+	p := storedBy[rollout.Progress](t, "0.9.0", "progress-turn")
+	document := p.Held["base"].Document
+	require.Len(t, document, 64)
+	require.Equal(t, project.AssignmentRef{Document: document, Services: 0b101}, p.Turn.Moves["shop"].Assignment)
+	require.Equal(t, project.AssignmentRef{Document: document, Services: 0b11, Partial: true}, p.Held["partial"])
+	require.Equal(t, project.AssignmentRef{Document: document, Partial: true, Fetches: 0b110}, p.Held["fetching"])
+	require.True(t, p.Held["stopping"].Keeps("11111111111111111111111111111111"))
+	require.False(t, p.Held["stopping"].Keeps("22222222222222222222222222222222"))
+	require.Zero(t, p.Turn.Moves["gone"].Assignment)
+}

@@ -35,3 +35,18 @@ type plainConsent Consent
 func (c *Consent) UnmarshalJSON(text []byte) error {
 	return codec.Consent.Decode(text, (*plainConsent)(c))
 }
+
+// String returns the stored form.
+func (s AssignmentRef) String() string { return codec.Ref[Set](s).Encode() }
+
+// ParseAssignmentRef undoes String.
+func ParseAssignmentRef(text string) AssignmentRef { return AssignmentRef(codec.DecodeRef[Set](text)) }
+
+// MarshalText returns the stored form.
+func (s AssignmentRef) MarshalText() ([]byte, error) { return []byte(s.String()), nil }
+
+// UnmarshalText undoes MarshalText.
+func (s *AssignmentRef) UnmarshalText(text []byte) error {
+	*s = ParseAssignmentRef(string(text))
+	return nil
+}

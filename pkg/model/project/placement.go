@@ -1,10 +1,8 @@
 package project
 
 import (
-	"fmt"
 	"maps"
 	"slices"
-	"strconv"
 	"strings"
 
 	"github.com/corebox-os/corebox/pkg/model/codec"
@@ -57,15 +55,15 @@ type Set uint64
 // Has reports whether the ith service is in the set.
 func (s Set) Has(i int) bool { return s&(1<<i) != 0 }
 
-// An AssignmentRef says which services of a document a node runs. As text it replaces the document's digest
-// in a rollout, so that other labels mean a turn, and so that release 0.3.0 finds no such document.
+// An AssignmentRef says which services of a document a node runs. A rollout compares these, so other labels mean a turn.
+// The zero value is nothing.
 type AssignmentRef struct {
 	Document string
 	Services Set // empty for a document that is no Manifest
 	// Partial says that the node's other services stay as they are, until a later turn.
 	Partial bool
-	// keeps has the IDs of the definitions that stay if the assignment only stops services, shortened and joined by commas.
-	keeps string
+	// Kept has the IDs of the definitions that stay if the assignment only stops services, shortened and joined by commas.
+	Kept string
 	// Fetches are the services whose images such an assignment gets first, for a later turn.
 	Fetches Set
 }
@@ -81,7 +79,7 @@ func StopAllBut(document string, definitionIDs []string) AssignmentRef {
 		short = append(short, shortID(id))
 	}
 	slices.Sort(short)
-	return AssignmentRef{Document: document, Partial: true, keeps: strings.Join(slices.Compact(short), ",")}
+	return AssignmentRef{Document: document, Partial: true, Kept: strings.Join(slices.Compact(short), ",")}
 }
 
 // OnlyStops reports whether the assignment is a result of StopAllBut.
@@ -90,35 +88,13 @@ func (s AssignmentRef) OnlyStops() bool { return s.Partial && s.Services == 0 }
 // Keeps reports whether a service that the assignment does not have may stay on the node.
 func (s AssignmentRef) Keeps(definitionID string) bool {
 	if s.OnlyStops() {
-		return slices.Contains(strings.Split(s.keeps, ","), shortID(definitionID))
+		return slices.Contains(strings.Split(s.Kept, ","), shortID(definitionID))
 	}
 	return s.Partial
 }
 
-func (s AssignmentRef) String() string {
-	switch {
-	case s.Fetches != 0:
-		return fmt.Sprintf("%s+0+%s+%x", s.Document, s.keeps, uint64(s.Fetches))
-	case s.Partial:
-		return fmt.Sprintf("%s+%x+%s", s.Document, uint64(s.Services), s.keeps)
-	case s.Services == 0:
-		return s.Document
-	}
-	return fmt.Sprintf("%s+%x", s.Document, uint64(s.Services))
-}
-
-// ParseAssignmentRef undoes String.
-func ParseAssignmentRef(text string) AssignmentRef {
-	document, rest, _ := strings.Cut(text, "+")
-	digits, keeps, partial := strings.Cut(rest, "+")
-	services, err := strconv.ParseUint(digits, 16, 64)
-	if err != nil {
-		return AssignmentRef{Document: document}
-	}
-	keeps, digits, _ = strings.Cut(keeps, "+")
-	fetches, _ := strconv.ParseUint(digits, 16, 64) // most have none
-	return AssignmentRef{document, Set(services), partial, keeps, Set(fetches)}
-}
+// IsZero reports whether the node has nothing of the group.
+func (s AssignmentRef) IsZero() bool { return s == AssignmentRef{} }
 
 // LeadsTo reports whether an assignment is the goal, or a step towards it.
 func (s AssignmentRef) LeadsTo(goal AssignmentRef) bool {

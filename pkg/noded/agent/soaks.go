@@ -9,6 +9,7 @@ import (
 	"github.com/corebox-os/corebox/pkg/app/rollout"
 	"github.com/corebox-os/corebox/pkg/app/store/keys"
 	"github.com/corebox-os/corebox/pkg/model/finding"
+	"github.com/corebox-os/corebox/pkg/model/project"
 	"github.com/corebox-os/corebox/pkg/node/provision"
 )
 
@@ -93,5 +94,5 @@ func (s soaks) isOver(ctx context.Context, group, digest string) bool {
 	defer cancel()
 	var r rollout.Rollout
 	err := keys.GetJSON(ctx, s.env.Store, keys.Rollouts+group, &r)
-	return err == nil && !r.HasCanary(s.env.Name, digest)
+	return err == nil && !r.HasCanary(s.env.Name, project.ParseAssignmentRef(digest))
 }

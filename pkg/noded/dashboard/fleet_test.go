@@ -12,20 +12,21 @@ import (
 	"github.com/corebox-os/corebox/pkg/app/store/keys"
 	"github.com/corebox-os/corebox/pkg/cluster/registry"
 	"github.com/corebox-os/corebox/pkg/model/layout"
+	"github.com/corebox-os/corebox/pkg/model/project"
 	"github.com/corebox-os/corebox/pkg/testbed/webdriver"
 )
 
 func TestARolloutTo200NodesFitsAScreen(t *testing.T) {
 	f := newFixture(t)
 	for i := range 200 {
-		name, progress := fmt.Sprintf("n%03d", i), rollout.Progress{Held: map[string]string{"web": "old"}}
+		name, progress := fmt.Sprintf("n%03d", i), rollout.Progress{Held: map[string]project.AssignmentRef{"web": {Document: "old"}}}
 		switch {
 		case i < 100:
-			progress.Held["web"] = "new"
+			progress.Held["web"] = project.AssignmentRef{Document: "new"}
 		case i < 150:
-			progress.Turn = &rollout.Turn{Moves: map[string]rollout.Move{"web": {Revision: 8, Digest: "new"}}}
+			progress.Turn = &rollout.Turn{Moves: map[string]rollout.Move{"web": {Revision: 8, Assignment: project.AssignmentRef{Document: "new"}}}}
 		case i == 199:
-			progress.Failures = map[string]rollout.Failure{"web": {Revision: 8, Digest: "new", Reason: "it is odd"}}
+			progress.Failures = map[string]rollout.Failure{"web": {Revision: 8, Assignment: project.AssignmentRef{Document: "new"}, Reason: "it is odd"}}
 		}
 		putJSON(f, layout.Nodes+name, registry.Node{Name: name})
 		putJSON(f, layout.Live+name, registry.Status{})

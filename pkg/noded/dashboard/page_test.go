@@ -15,6 +15,7 @@ import (
 	"github.com/corebox-os/corebox/pkg/app/rollout"
 	"github.com/corebox-os/corebox/pkg/cluster/registry"
 	"github.com/corebox-os/corebox/pkg/model/layout"
+	"github.com/corebox-os/corebox/pkg/model/project"
 	"github.com/corebox-os/corebox/pkg/model/service"
 	"github.com/corebox-os/corebox/pkg/node/tunnel"
 	"github.com/corebox-os/corebox/pkg/testbed/webdriver"
@@ -40,12 +41,12 @@ func (f *fixture) populate() {
 		role, _, _ := strings.Cut(name, "-")
 		address := netip.AddrFrom4([4]byte{10, 0, 0, byte(11 + i)})
 		putJSON(f, layout.Nodes+name, registry.Node{Name: name, Address: address, Replica: i == 0, Labels: registry.Labels{"role": role, "zone": string("abc"[i%3])}})
-		progress := rollout.Progress{Held: map[string]string{"base": "b3", role: role + "-old"}}
+		progress := rollout.Progress{Held: map[string]project.AssignmentRef{"base": {Document: "b3"}, role: {Document: role + "-old"}}}
 		switch name {
 		case "web-1", "web-2":
-			progress.Held["web"] = "web-new"
+			progress.Held["web"] = project.AssignmentRef{Document: "web-new"}
 		case "web-3":
-			progress.Turn = &rollout.Turn{Moves: map[string]rollout.Move{"web": {Revision: 8, Digest: "web-new"}}}
+			progress.Turn = &rollout.Turn{Moves: map[string]rollout.Move{"web": {Revision: 8, Assignment: project.AssignmentRef{Document: "web-new"}}}}
 		}
 		if putJSON(f, layout.Rollouts+"nodes/"+name, progress); name == "web-4" {
 			continue

@@ -110,7 +110,7 @@ func (p *Procedure) planRestore(ctx context.Context) (err error) {
 	for name := range p.from.Cluster.Groups {
 		f.Groups[name] = p.readGroupState(name)
 		if f.Groups[name].IsBack() {
-			to.Back[name] = groups.InEffect(name).For(to.Labels) != ""
+			to.Back[name] = !groups.InEffect(name).For(to.Labels).IsZero()
 		}
 	}
 	f.Recovery, err = p.from.plan(to, p.options)
@@ -153,7 +153,7 @@ func (p *Procedure) successor() (plan.Successor, error) {
 func (p *Procedure) readGroupState(name string) succession.GroupState {
 	groups := p.client.groups()
 	now := groups.InEffect(name)
-	selects := func(n registry.Node) bool { return now.For(n.Labels) != "" }
+	selects := func(n registry.Node) bool { return !now.For(n.Labels).IsZero() }
 	state := succession.GroupState{IsPending: p.journal.Revision == 0 || p.journal.IsPending(name), HasRevision: now.Digest != ""}
 	latest, run := groups.Groups[name].Latest(), groups.Rollouts[name]
 	state.IsRolling = !latest.Is(run.Target) || run.Phase == rollout.Rolling

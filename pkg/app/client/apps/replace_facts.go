@@ -117,7 +117,7 @@ func (c *Client) readGroups(ctx context.Context, f *succession.Facts) error {
 			return m.Node == f.New.Name && m.Selected && m.Standing != rollout.Current
 		})
 		last := groups.Rollouts[name]
-		wasOnOld := len(last.Stable.Services) > 0 && last.Stable.For(groups.Nodes[f.Old.Name].Labels) != ""
+		wasOnOld := len(last.Stable.Services) > 0 && !last.Stable.For(groups.Nodes[f.Old.Name].Labels).IsZero()
 		g.IsHalfway = wasOnOld && last.Phase == rollout.Paused
 		for i, s := range state.Services {
 			one := succession.Service{Placement: revision.Services[i], Nodes: s.Nodes, Member: s.Member(name), HasPublicPorts: len(s.URLs) > 0}

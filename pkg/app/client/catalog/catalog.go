@@ -118,7 +118,7 @@ func (c *Catalog) Draft(name string, text []byte) Draft {
 func (c *Catalog) Deletion(name string) (Draft, error) {
 	_, exists := c.Groups[name]
 	for _, p := range c.Progress {
-		exists = exists || p.Held[name] != ""
+		exists = exists || !p.Held[name].IsZero()
 	}
 	if !exists {
 		return Draft{}, records.UnknownError(name)

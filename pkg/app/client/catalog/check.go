@@ -45,7 +45,7 @@ func (c *Catalog) inUse(name string) []rollout.Revision {
 
 // selected returns the names of the nodes that a revision gives a config.
 func (c *Catalog) selected(r rollout.Revision) []string {
-	return slices.DeleteFunc(slices.Sorted(maps.Keys(c.Nodes)), func(name string) bool { return r.For(c.Nodes[name].Labels) == "" })
+	return slices.DeleteFunc(slices.Sorted(maps.Keys(c.Nodes)), func(name string) bool { return r.For(c.Nodes[name].Labels).IsZero() })
 }
 
 // Check refuses a draft that exceeds a limit, that would leave its group without nodes, or that
@@ -137,9 +137,9 @@ func (c *Catalog) Plan(ctx context.Context, d Draft) (p Plan, err error) {
 	for _, name := range slices.Sorted(maps.Keys(c.Nodes)) {
 		switch held, want := c.Progress[name].Held[d.Group], d.For(c.Nodes[name].Labels); {
 		case held == want, slices.Contains(d.Strategy.Hold, name):
-		case held == "":
+		case held.IsZero():
 			p.Join = append(p.Join, name)
-		case want == "":
+		case want.IsZero():
 			p.Leave = append(p.Leave, name)
 		default:
 			p.Change = append(p.Change, name)

@@ -33,7 +33,7 @@ func (c *Catalog) Outlines(ctx context.Context, d Draft) (outlines []Outline, er
 	byNode := map[string]project.Outline{}
 	for name, p := range c.Progress {
 		_, isUp := c.Live[name]
-		if isUp && p.Held[d.Group] != "" && len(services) > 0 { // it may lose all its services
+		if isUp && !p.Held[d.Group].IsZero() && len(services) > 0 { // it may lose all its services
 			byNode[name] = project.Outline{}
 		}
 	}
@@ -161,8 +161,8 @@ func (c *Catalog) leftFor(group string, s project.Service, nodes []string) []str
 // FormerNodes returns the live nodes that some revision of a Compose group has selected, and that do not have the group.
 func (c *Catalog) FormerNodes(group string) (nodes []registry.Node) {
 	for name, n := range c.Nodes {
-		wasSelected := slices.ContainsFunc(c.Groups[group].Revisions, func(r rollout.Revision) bool { return len(r.Services) > 0 && r.For(n.Labels) != "" })
-		if _, isUp := c.Live[name]; isUp && wasSelected && c.Progress[name].Held[group] == "" {
+		wasSelected := slices.ContainsFunc(c.Groups[group].Revisions, func(r rollout.Revision) bool { return len(r.Services) > 0 && !r.For(n.Labels).IsZero() })
+		if _, isUp := c.Live[name]; isUp && wasSelected && c.Progress[name].Held[group].IsZero() {
 			nodes = append(nodes, n)
 		}
 	}

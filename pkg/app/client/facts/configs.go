@@ -24,7 +24,7 @@ func (r *Reader) previewConfig(ctx context.Context, c *Change) error {
 		switch want := d.For(node.Labels); {
 		case want == r.Catalog.Progress[name].Held[d.Group], !isUp: // the rollout names the nodes that are down
 		case slices.Contains(d.Strategy.Hold, name):
-		case want == "":
+		case want.IsZero():
 			leaving = append(leaving, node)
 		default:
 			getting = append(getting, node)

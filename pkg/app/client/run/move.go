@@ -90,7 +90,7 @@ func (r Runner) awaitTurn(ctx context.Context, group, node string, stored rollou
 		var p rollout.Progress
 		_ = keys.GetJSON(ctx, r.Status.Store, layout.Progress+node, &p) // it is read again
 		isInTurn := slices.ContainsFunc(p.ByTurn(), func(p rollout.Progress) bool { return p.Turn.Moves[group].Revision == stored.Number })
-		if isInTurn || project.ParseAssignmentRef(p.Held[group]).Document == stored.Digest {
+		if isInTurn || p.Held[group].Document == stored.Digest {
 			return
 		}
 	}

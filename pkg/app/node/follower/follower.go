@@ -48,7 +48,7 @@ type follower struct {
 	node    string
 	machine Machine
 	log     *logrus.Entry
-	held    map[string]string // nil if the machine has to be asked
+	held    map[string]project.AssignmentRef // nil if the machine has to be asked
 
 	projects projectTurns
 }
@@ -138,8 +138,10 @@ func (f *follower) step(ctx context.Context) error {
 		} else if reply.Failure != "" {
 			return errors.New(reply.Failure)
 		}
-		f.held = map[string]string{}
-		maps.Copy(f.held, reply.Held)
+		f.held = map[string]project.AssignmentRef{}
+		for group, text := range reply.Held {
+			f.held[group] = project.ParseAssignmentRef(text)
+		}
 	}
 	if turn != nil {
 		f.logEnd(*turn, failure)
@@ -158,7 +160,7 @@ func (f *follower) logEnd(turn rollout.Turn, failure string) {
 		if log := f.log.WithFields(logrus.Fields{"group": group, "revision": move.Revision}); failure != "" {
 			log.WithField("reason", failure).Warn("config not applied")
 		} else if !turn.Cancelled {
-			log.WithField("digest", move.Digest).Info("config applied")
+			log.WithField("digest", move.Assignment).Info("config applied")
 		}
 	}
 }
@@ -170,9 +172,9 @@ func (f *follower) take(ctx context.Context, turn rollout.Turn) (failure string,
 	turn.IsTransaction = false // the trial gets the time that was granted
 	trial := provision.Trial{ID: turn.ID, Timeout: turn.Timeout, Settle: turn.Settle, Restore: turn.Restore, Expiry: turn.Deadline() - 5*time.Second}
 	for _, group := range slices.Sorted(maps.Keys(turn.Moves)) {
-		d := provision.GroupDocument{Group: group, Digest: turn.Moves[group].Digest}
+		d := provision.GroupDocument{Group: group, Digest: turn.Moves[group].Assignment.String()}
 		if d.Digest != "" {
-			d.Text, err = f.fetch(ctx, group, d.Digest)
+			d.Text, err = f.fetch(ctx, group, turn.Moves[group].Assignment)
 			if err != nil {
 				return "", err
 			} else if d.Text == nil {
@@ -221,7 +223,7 @@ func (f *follower) limitsOf(ctx context.Context, turn rollout.Turn) (map[string]
 		if err := keys.GetJSON(ctx, f.store, keys.Terms(group), &terms); err != nil {
 			return nil, err
 		}
-		if terms.Revision != move.Revision || terms.Document != project.ParseAssignmentRef(move.Digest).Document {
+		if terms.Revision != move.Revision || terms.Document != move.Assignment.Document {
 			continue
 		}
 		var r rollout.Rollout
@@ -231,7 +233,7 @@ func (f *follower) limitsOf(ctx context.Context, turn rollout.Turn) (map[string]
 		if r.Phase == rollout.Done {
 			terms.Agreed = nil
 		}
-		if r.Phase == rollout.Done || turn.Restore || project.ParseAssignmentRef(move.Digest).Partial {
+		if r.Phase == rollout.Done || turn.Restore || move.Assignment.Partial {
 			terms.Transaction = project.Transaction{}
 		}
 		for _, s := range r.Target.Services {
@@ -243,8 +245,7 @@ func (f *follower) limitsOf(ctx context.Context, turn rollout.Turn) (map[string]
 
 // fetch returns a document, or nil. It checks that an operator meant the document for
 // the labels that the node has now.
-func (f *follower) fetch(ctx context.Context, name, digest string) ([]byte, error) {
-	ref := project.ParseAssignmentRef(digest)
+func (f *follower) fetch(ctx context.Context, name string, ref project.AssignmentRef) ([]byte, error) {
 	reply, err := keys.Commit(ctx, f.store, nil, clientv3.OpGet(keys.Specs+name), clientv3.OpGet(layout.Nodes+f.node), clientv3.OpGet(keys.Document(name, ref.Document)))
 	if err != nil {
 		return nil, err
@@ -261,7 +262,7 @@ func (f *follower) fetch(ctx context.Context, name, digest string) ([]byte, erro
 		return nil, nil
 	}
 	selects := func(r rollout.Revision) bool {
-		return ref.LeadsTo(project.ParseAssignmentRef(r.For(records.WithFacts(node).Labels)))
+		return ref.LeadsTo(r.For(records.WithFacts(node).Labels))
 	}
 	if json.Unmarshal(values[1], &node) != nil || !slices.ContainsFunc(group.Revisions, selects) {
 		// After a change of labels the coordinator cancels the turn.

@@ -10,6 +10,7 @@ import (
 	"github.com/corebox-os/corebox/pkg/app/store/records"
 	"github.com/corebox-os/corebox/pkg/cluster/storetest"
 	"github.com/corebox-os/corebox/pkg/model/layout"
+	"github.com/corebox-os/corebox/pkg/model/project"
 )
 
 func TestNodesApplyOnlyWhatOperatorsMeantForThem(t *testing.T) {
@@ -24,15 +25,15 @@ func TestNodesApplyOnlyWhatOperatorsMeantForThem(t *testing.T) {
 	put(keys.Specs+"db", records.Encode(rollout.Group{Revisions: []rollout.Revision{{Number: 1, Digest: digest, Selector: selector}}}))
 	put(keys.Document("db", digest), "secret")
 	put(layout.Nodes+"n1", `{"name":"n1"}`)
-	_, err = node.fetch(t.Context(), "db", digest)
+	_, err = node.fetch(t.Context(), "db", project.AssignmentRef{Document: digest})
 	require.ErrorContains(t, err, "selects this node")
 
 	put(layout.Nodes+"n1", `{"name":"n1","labels":{"role":"db"}}`)
-	text, _ := node.fetch(t.Context(), "db", digest)
+	text, _ := node.fetch(t.Context(), "db", project.AssignmentRef{Document: digest})
 	require.Equal(t, "secret", string(text))
-	text, _ = node.fetch(t.Context(), "db", records.Digest(nil))
+	text, _ = node.fetch(t.Context(), "db", project.AssignmentRef{Document: records.Digest(nil)})
 	require.Nil(t, text, "an unknown document")
 	put(keys.Document("db", digest), "replaced")
-	text, _ = node.fetch(t.Context(), "db", digest)
+	text, _ = node.fetch(t.Context(), "db", project.AssignmentRef{Document: digest})
 	require.Nil(t, text, "a document that was replaced")
 }

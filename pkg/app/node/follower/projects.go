@@ -11,6 +11,7 @@ import (
 	"github.com/corebox-os/corebox/pkg/app/rollout"
 	"github.com/corebox-os/corebox/pkg/app/store/records"
 	"github.com/corebox-os/corebox/pkg/cluster/mirror"
+	"github.com/corebox-os/corebox/pkg/model/project"
 	"github.com/corebox-os/corebox/pkg/node/provision"
 )
 
@@ -122,17 +123,17 @@ func (f *follower) attempt(ctx context.Context, turn rollout.Turn) (Reply, error
 
 // report tries again at once if another turn has written the record.
 func (f *follower) report(ctx context.Context, turn rollout.Turn, outcome Reply) error {
-	digest := outcome.Held[turn.Project]
+	confirmed := project.ParseAssignmentRef(outcome.Held[turn.Project])
 	for range records.MaxGroups {
 		r, err := f.read(ctx)
 		p, has := r.about(turn)
 		if err != nil || !has {
 			return err
 		}
-		held := map[string]string{}
+		held := map[string]project.AssignmentRef{}
 		maps.Copy(held, p.Held)
-		held[turn.Project] = digest
-		if digest == "" {
+		held[turn.Project] = confirmed
+		if confirmed.IsZero() {
 			delete(held, turn.Project)
 		}
 		kept := map[string]map[string]string{}

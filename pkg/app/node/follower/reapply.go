@@ -8,11 +8,13 @@ import (
 	"maps"
 
 	clientv3 "go.etcd.io/etcd/client/v3"
+
+	"github.com/corebox-os/corebox/pkg/model/project"
 )
 
 // drifted stands in the store for the digest of a config that the node has, and is to apply again. It is the goal of no
 // rollout, so the node gets a turn like one that catches up. Whatever the outcome, the end of a turn replaces it.
-const drifted = "drifted"
+var drifted = project.AssignmentRef{Document: "drifted"}
 
 // Reapply asks for a turn that repairs the drift of a node from the config of a group.
 func Reapply(ctx context.Context, store *clientv3.Client, node, group string) error {
@@ -21,7 +23,7 @@ func Reapply(ctx context.Context, store *clientv3.Client, node, group string) er
 	switch {
 	case err != nil:
 		return err
-	case r.Held[group] == "":
+	case r.Held[group].IsZero():
 		return errors.New("the node does not have the group's config")
 	case r.Turn != nil:
 		return errors.New("the node is taking a turn; try again after that rollout")
@@ -32,6 +34,6 @@ func Reapply(ctx context.Context, store *clientv3.Client, node, group string) er
 }
 
 // reports reports whether the store has the digests that the machine has, or asks for them again.
-func (r reading) reports(held map[string]string) bool {
-	return r.valid && maps.EqualFunc(r.Held, held, func(stored, actual string) bool { return stored == actual || stored == drifted })
+func (r reading) reports(held map[string]project.AssignmentRef) bool {
+	return r.valid && maps.EqualFunc(r.Held, held, func(stored, actual project.AssignmentRef) bool { return stored == actual || stored == drifted })
 }

@@ -131,7 +131,7 @@ func (d *Server) runs(ctx context.Context, n registry.Node, group string, select
 	n = records.WithFacts(n)
 	refusal := errors.New("permission denied: the node does not run that service")
 	for _, r := range []rollout.Revision{state.Goal(), state.Stable} {
-		if r.For(n.Labels) == "" {
+		if r.For(n.Labels).IsZero() {
 			continue
 		}
 		m, err := d.manifest(ctx, group, r.Digest)

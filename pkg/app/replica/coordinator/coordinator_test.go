@@ -34,7 +34,7 @@ func TestANewNameWaitsForTheLockOfANodeThatIsDown(t *testing.T) {
 	f.put(layout.Progress+"up", "{}")
 	require.NoError(t, f.setProject(project.Service{Name: "old", Lock: &project.Lock{Name: "shop-old"}}))
 	held := project.AssignmentRef{Document: f.open().Groups["shop"].Latest().Digest, Services: 1}
-	f.put(layout.Progress+"down", records.Encode(rollout.Progress{Held: map[string]string{"shop": held.String()}}))
+	f.put(layout.Progress+"down", records.Encode(rollout.Progress{Held: map[string]project.AssignmentRef{"shop": held}}))
 	require.NoError(t, f.setProject(project.Service{Name: "new", Lock: &project.Lock{Name: "shop-new"}}))
 
 	late := f.coordinator(t.Context())
@@ -48,7 +48,7 @@ func TestANewNameWaitsForTheLockOfANodeThatIsDown(t *testing.T) {
 	_, err = c.work(t.Context())
 	require.NoError(t, err)
 	require.Equal(t, project.Bars{"shop": {Held: held.Document, Stop: project.StopAllBut(c.Groups["shop"].Latest().Digest, nil).String()}}, c.Bars["down"])
-	require.Zero(t, project.ParseAssignmentRef(c.Progress["up"].Turn.Moves["shop"].Digest).Services)
+	require.Zero(t, c.Progress["up"].Turn.Moves["shop"].Assignment.Services)
 }
 
 func TestAStoppedJobBeginsAnew(t *testing.T) {
