@@ -1,13 +1,10 @@
 package project
 
 import (
-	"bytes"
-	"compress/gzip"
 	"encoding/json"
 	"errors"
-	"io"
-	"math"
-	"slices"
+
+	"github.com/corebox-os/corebox/pkg/model/codec"
 )
 
 // Inputs are what a deploy has read besides the main Compose files and the Files of its services. They are in
@@ -38,16 +35,9 @@ func (i Inputs) Encode() []byte {
 	return text
 }
 
-// PackSource returns what is stored as Manifest.Source. The inputs are in the field Extra of further, empty gzip members (RFC 1952, 2.2).
-// Unpack skips those, so no release prints them with the Compose files.
+// PackSource returns what Manifest.Source names. Unpack returns only the Compose files.
 func PackSource(composeFiles, inputs []byte) []byte {
-	source := bytes.NewBuffer(Pack(composeFiles))
-	for piece := range slices.Chunk(Pack(inputs), math.MaxUint16) {
-		member := gzip.NewWriter(source)
-		member.Extra = piece
-		_ = member.Close() // a Buffer does not fail
-	}
-	return source.Bytes()
+	return codec.AppendInputs(Pack(composeFiles), Pack(inputs))
 }
 
 // ErrNoInputs says that release 0.8.0 or an earlier one has stored the Compose files, or that the inputs did not fit beside them.
@@ -56,17 +46,9 @@ var ErrNoInputs = errors.New("the revision has no record of the project's variab
 // InputsIn returns the Inputs in what is stored as Manifest.Source.
 func InputsIn(source []byte) (inputs Inputs, err error) {
 	errDamaged := errors.New("the record of the project's variables is damaged") // json's error may quote a value
-	var packed []byte
-	for rest := bytes.NewReader(source); rest.Len() > 0; {
-		member, err := gzip.NewReader(rest)
-		if err != nil {
-			return inputs, errDamaged
-		}
-		member.Multistream(false)
-		if _, err := io.Copy(io.Discard, io.LimitReader(member, maxUnpacked)); err != nil {
-			return inputs, errDamaged
-		}
-		packed = append(packed, member.Extra...)
+	packed, err := codec.InputsIn(source, maxUnpacked)
+	if err != nil {
+		return inputs, errDamaged
 	}
 	if len(packed) == 0 {
 		return inputs, ErrNoInputs
