@@ -169,7 +169,7 @@ func (s State) size(group string) (size int) {
 // hasSlot reports whether a node may change beside those that do. This also holds in a revert, and for nodes that catch up.
 func (d decider) hasSlot(group string, n Node, busy []Node) bool {
 	strategy := d.Rollouts[group].Limits().Strategy
-	slots := max(strategy.Parallel, 1) // release 0.8.0 may have dropped the strategy from the history
+	slots := max(strategy.Parallel, 1) // a stored revision may lack its strategy
 	if strategy.Batch.Number > 0 {
 		slots = strategy.Batch.RoundedUp(d.size(group))
 	}

@@ -16,7 +16,7 @@ type Outline struct {
 	Services []Service // see Outlined
 	Leaving  []string  // the services that would move from this node to another
 	Consents Consents
-	// Steps asks for the plan's steps too. A client of release 0.5.0 would print them as warnings.
+	// Steps asks for the plan's steps too.
 	Steps     bool     `json:",omitempty"`
 	Document  string   `json:",omitempty"` // the digest of the manifest, for which a migration runs once
 	Balanced  []string `json:",omitempty"` // the services whose Entry says so
