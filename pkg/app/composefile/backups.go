@@ -125,7 +125,7 @@ func shapeOf(key string) string {
 }
 
 func (d *draft) takeBackup(b backupSettings) error {
-	d.tasks.Backup = &project.Backup{Schedule: b.Schedule, Repository: b.Repository, Dump: b.Dump, Restore: b.Restore}
+	d.DeclaredTasks.Backup = &project.Backup{Schedule: b.Schedule, Repository: b.Repository, Dump: b.Dump, Restore: b.Restore}
 	for _, step := range []func(backupSettings) error{checkRepository, d.takeEnvironment, d.takeCredentials, d.takeMethod, d.takeTimes, d.takeTrials} {
 		if err := step(b); err != nil {
 			return fmt.Errorf("%s.backup: %w", extension, err)
@@ -162,7 +162,7 @@ func (d *draft) takeEnvironment(b backupSettings) error {
 		return err
 	}
 	if password != b.Password {
-		d.tasks.Backup.MisreadPassword = b.Password
+		d.DeclaredTasks.Backup.MisreadPassword = b.Password
 	}
 	environment := map[string]string{project.PasswordVariable: password}
 	given, _ := b.given["environment"].(map[string]any) // there may be no environment
@@ -175,7 +175,7 @@ func (d *draft) takeEnvironment(b backupSettings) error {
 			return err
 		}
 	}
-	d.Hidden, d.tasks.Backup.Environment = append(d.Hidden, password), environment
+	d.Hidden, d.DeclaredTasks.Backup.Environment = append(d.Hidden, password), environment
 	return nil
 }
 
@@ -208,7 +208,7 @@ func (d *draft) takeCredentials(b backupSettings) error {
 		}
 		files[path.Clean(target)] = text
 	}
-	d.tasks.Backup.Files = files
+	d.DeclaredTasks.Backup.Files = files
 	switch {
 	case b.Image != resticImage:
 	case strings.HasPrefix(b.Repository, "rclone:"):
@@ -267,13 +267,13 @@ func parseSwitch(key, text string) (isOn bool, err error) {
 }
 
 func (d *draft) takeMethod(b backupSettings) (err error) {
-	d.tasks.Backup.Live, err = parseSwitch("live", b.Live)
+	d.DeclaredTasks.Backup.Live, err = parseSwitch("live", b.Live)
 	switch {
 	case err != nil:
 		return err
 	case (len(b.Dump) == 0) != (len(b.Restore) == 0):
 		return errors.New("dump and restore need each other: the first writes the data to standard output, and the second reads it")
-	case d.tasks.Backup.Live && len(b.Dump) > 0:
+	case d.DeclaredTasks.Backup.Live && len(b.Dump) > 0:
 		return errors.New("give either dump or live")
 	}
 	if len(b.Dump) > 0 && d.config.HealthCheck == nil {
@@ -293,15 +293,15 @@ func (d *draft) takeMethod(b backupSettings) (err error) {
 
 func (d *draft) takeTimes(b backupSettings) (err error) {
 	periods := strings.Fields("last hourly daily weekly monthly yearly")
-	d.tasks.Backup.Keep = map[string]int{}
+	d.DeclaredTasks.Backup.Keep = map[string]int{}
 	for period, text := range b.Keep {
 		count, err := strconv.Atoi(text)
 		if !slices.Contains(periods, period) || err != nil || count < 1 {
 			return fmt.Errorf("keep takes numbers from 1 for %s", strings.Join(periods, ", "))
 		}
-		d.tasks.Backup.Keep[period] = count
+		d.DeclaredTasks.Backup.Keep[period] = count
 	}
-	d.tasks.Backup.Timing, err = readTiming(b.Schedule, b.Timezone, b.Timeout)
+	d.DeclaredTasks.Backup.Timing, err = readTiming(b.Schedule, b.Timezone, b.Timeout)
 	return err
 }
 
@@ -321,7 +321,7 @@ func (d *draft) takeTrials(b backupSettings) error {
 	if err != nil {
 		return fmt.Errorf("trial takes off, always, daily, weekly, monthly, or %w", err)
 	}
-	d.tasks.Backup.TrialInterval, d.tasks.Backup.OnlyVerifies = interval, !starts
+	d.DeclaredTasks.Backup.TrialInterval, d.DeclaredTasks.Backup.OnlyVerifies = interval, !starts
 	return nil
 }
 

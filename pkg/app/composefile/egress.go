@@ -64,7 +64,7 @@ func (d *draft) takeEgress() error {
 	case isSetTo(metadata, true) && isSetTo(confined, true):
 		return fmt.Errorf("'%s: true' keeps it from the metadata service too; remove that, or '%s: true'", confinedKey, metadataKey)
 	}
-	d.Service = d.WithEgressSettings(project.EgressSettings{Metadata: isSetTo(metadata, true), Confined: isSetTo(confined, true), Unconfined: isSetTo(confined, false)})
+	d.EgressSettings = project.EgressSettings{Metadata: isSetTo(metadata, true), Confined: isSetTo(confined, true), Unconfined: isSetTo(confined, false)}
 	label := d.DefaultEgress()
 	if isSetTo(confined, true) && d.HasOwnNetwork() {
 		label = egress.Confined

@@ -30,7 +30,7 @@ func TestEgress(t *testing.T) {
 		byName, _, err := read(t, file(c.top, c.service))
 		require.NoError(t, err, c)
 		require.Equal(t, c.label, byName["web"].Egress(), c)
-		require.Equal(t, c.settings, byName["web"].EgressSettings(), c)
+		require.Equal(t, c.settings, byName["web"].EgressSettings, c)
 		require.False(t, byName["web"].ReadsMetadataUnasked(), c)
 	}
 	for _, c := range [][3]string{

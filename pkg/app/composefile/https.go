@@ -89,7 +89,7 @@ func (d *draft) takeRoutes() error {
 	if err := options.checkPrefixes(sites, common.Path); err != nil {
 		return err
 	}
-	d.routes, d.password = options.apply(d.routes), options.password
+	d.Routes, d.Password = options.apply(d.Routes), []byte(options.password)
 	return nil
 }
 
@@ -109,7 +109,7 @@ func readCheck(text string, route *project.Route) error {
 // addRoutes takes the settings that all names of the service have in common.
 func (d *draft) addRoutes(sites []site, common project.Route, hasLogin bool) error {
 	switch {
-	case d.Once, d.tasks.Job != nil:
+	case d.Once, d.DeclaredTasks.Job != nil:
 		return errors.New("the service has to keep running")
 	case !d.isBehindBridges(d.config):
 		return errors.New("the service needs a bridge network that is not internal, and no macvlan, nat-unprotected or network_mode")
@@ -130,7 +130,7 @@ func (d *draft) addRoutes(sites []site, common project.Route, hasLogin bool) err
 		route.Host, route.Service, route.Port, route.Upstream = s.host, d.Name, s.port, registered[at].Name
 		route.Container = cmp.Or(d.config.ContainerName, d.request.Group+"-"+d.Name+"-")
 		route.Prefix = s.prefix
-		d.routes = append(d.routes, route)
+		d.Routes = append(d.Routes, route)
 	}
 	return nil
 }

@@ -15,8 +15,8 @@ func TestRoutes(t *testing.T) {
 	}
 	s, err := load(`ports: ["22:22"], x-corebox: {https: ["Shop.Example.:8080", "www.example:8080"]}`)
 	require.NoError(t, err)
-	require.Len(t, s.Routes(), 2)
-	require.Equal(t, project.Route{Host: "shop.example", Service: "web", Port: 8080, Upstream: "shop-web-8080", Container: "shop-web-"}, s.Routes()[0])
+	require.Len(t, s.Routes, 2)
+	require.Equal(t, project.Route{Host: "shop.example", Service: "web", Port: 8080, Upstream: "shop-web-8080", Container: "shop-web-"}, s.Routes[0])
 	require.Len(t, s.Ports(), 2)
 	require.True(t, s.Ports()[1].IsPrivate())
 	for _, value := range []string{`a.example`, `"https://a.example"`, `"*.example:80"`, `"{env.A}.example:80"`, `"10.0.0.1:80"`, `"a.example:0"`, `"a b.example:80"`, `true`, `[]`, `{a: b}`, `null`} {
@@ -26,7 +26,7 @@ func TestRoutes(t *testing.T) {
 	for value, want := range map[string]project.Route{"/up?deep=1": {Path: "/up?deep=1"}, "off": {IsUnchecked: true}, "false": {IsUnchecked: true}, "/": {}} {
 		s, err := load(`x-corebox: {https: "a.example:80", https-check: ` + value + " }")
 		require.NoError(t, err)
-		require.Equal(t, want, project.Route{Path: s.Routes()[0].Path, IsUnchecked: s.Routes()[0].IsUnchecked})
+		require.Equal(t, want, project.Route{Path: s.Routes[0].Path, IsUnchecked: s.Routes[0].IsUnchecked})
 	}
 	for keys, want := range map[string]string{
 		`x-corebox: {https-check: /up}`:                                                "https-check needs https",

@@ -21,7 +21,6 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/corebox-os/corebox/pkg/model/project"
-	"github.com/corebox-os/corebox/pkg/testbed/projecttest"
 )
 
 func TestThisHostsCopyDoesNotReplaceAnImageOfARegistry(t *testing.T) {
@@ -118,5 +117,5 @@ func TestAStorageLimitGetsNoWarning(t *testing.T) {
 	loaded, err := r.read(t.Context())
 	require.NoError(t, err)
 	require.Empty(t, r.warnings)
-	require.Contains(t, projecttest.Keys(loaded.Services[0]), "storage_opt")
+	require.Contains(t, loaded.Services[0].Definition, "storage_opt")
 }

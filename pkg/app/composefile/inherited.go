@@ -30,17 +30,17 @@ func (b backupSettings) hasRepository() bool {
 // takeOptions comes after the service is known to be a job or not.
 func (d *draft) takeOptions(b backupSettings) error {
 	if b.isOff {
-		d.tasks.BackupOptions = &project.BackupOptions{IsOff: true}
+		d.DeclaredTasks.BackupOptions = &project.BackupOptions{IsOff: true}
 		return nil
 	}
-	d.tasks.Backup = &project.Backup{} // for the steps that a service's own backups have too
-	defer func() { d.tasks.Backup = nil }()
+	d.DeclaredTasks.Backup = &project.Backup{} // for the steps that a service's own backups have too
+	defer func() { d.DeclaredTasks.Backup = nil }()
 	for _, step := range []func(backupSettings) error{d.takeMethod, d.takeTimes, d.takeTrials} {
 		if err := step(b); err != nil {
 			return err
 		}
 	}
-	own := d.tasks.Backup
+	own := d.DeclaredTasks.Backup
 	stops, err := parseSwitch("stop", b.Stop)
 	switch {
 	case err != nil:
@@ -49,7 +49,7 @@ func (d *draft) takeOptions(b backupSettings) error {
 		return errors.New("data that each node has for itself gets no backups")
 	case stops && (own.Live || len(b.Dump) > 0):
 		return errors.New("give only one of stop, live and dump")
-	case len(b.Dump) > 0 && (d.Once || d.tasks.Job != nil):
+	case len(b.Dump) > 0 && (d.Once || d.DeclaredTasks.Job != nil):
 		return errors.New("a service with a dump must keep running")
 	}
 	o := project.BackupOptions{
@@ -62,7 +62,7 @@ func (d *draft) takeOptions(b backupSettings) error {
 	for _, target := range b.Exclude {
 		o.Exclude = append(o.Exclude, path.Clean(target))
 	}
-	d.tasks.BackupOptions = &o
+	d.DeclaredTasks.BackupOptions = &o
 	return nil
 }
 
@@ -102,6 +102,6 @@ func checkOptions(b backupSettings, s project.Service) error {
 func (d *draft) takeBackupFirst() error {
 	text, isGiven := d.settings.values[backupFirstKey]
 	isOn, err := parseSwitch(extension+"."+backupFirstKey, text)
-	d.tasks.NoBackupFirst = isGiven && text != "" && !isOn
+	d.DeclaredTasks.NoBackupFirst = isGiven && text != "" && !isOn
 	return err
 }

@@ -41,7 +41,7 @@ func (r *reader) checkOrders(services []project.Service) error {
 				reason = other.Name + " runs in its namespaces"
 			}
 		}
-		if reason == "" && len(s.Routes()) > 0 { // a container that fails then never takes the place of one that works
+		if reason == "" && len(s.Routes) > 0 { // a container that fails then never takes the place of one that works
 			services[i] = s.WithDefaultOrder(project.StartFirst)
 		}
 		if reason != "" && s.UpdateConfig().Order == project.StartFirst {

@@ -46,7 +46,7 @@ func (d *draft) takeOwner(source, name string, mode fs.FileMode, info fs.FileInf
 	case isForSome(mode) && (isRoots || !isData):
 		d.keepReaders(source, name, mode, info)
 	case !isRoots && (wasChosen || isData): // the image's own user may have to write the data
-		d.owners[name] = project.Owner{UID: uid, GID: gid, Perm: mode.Perm(), Initial: !wasChosen}
+		d.Owners[name] = project.Owner{UID: uid, GID: gid, Perm: mode.Perm(), Initial: !wasChosen}
 	case mode&0o077 == 0 && mode.Type() != fs.ModeSymlink && uid != 0 && !isRoot(d.config.User): // without a user, its image may name a user
 		const format = "service %s: on the nodes %s belongs to root and has mode %04o, so no other user can read it; if the service needs that, give it 'user: \"%d\"', or run 'chmod a+rX' on it"
 		d.warnOnce(format, d.Name, source, plainMode(mode).Perm(), uid)
@@ -57,7 +57,7 @@ func (d *draft) takeOwner(source, name string, mode fs.FileMode, info fs.FileInf
 // keepReaders gives a file the owner, the group and the mode that it has on this host.
 func (d *draft) keepReaders(source, name string, mode fs.FileMode, info fs.FileInfo) {
 	uid, gid := ownerOf(info)
-	d.owners[name] = project.Owner{UID: uid, GID: gid, Perm: mode.Perm()}
+	d.Owners[name] = project.Owner{UID: uid, GID: gid, Perm: mode.Perm()}
 	user, group, _ := strings.Cut(d.config.User, ":")
 	isInGroup := mode&0o040 != 0 && slices.Contains(append([]string{group}, d.config.GroupAdd...), strconv.Itoa(gid))
 	if user != "" && !isRoot(user) && user != strconv.Itoa(uid) && !isInGroup {

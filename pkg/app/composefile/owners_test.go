@@ -62,7 +62,7 @@ func TestAnOwnerTravelsOrItsLossIsWarnedOf(t *testing.T) {
 			r := testReader(t, project.LoadRequest{Files: []string{file}})
 			loaded, err := r.read(t.Context())
 			require.NoError(t, err)
-			owners := slices.Collect(maps.Values(loaded.Services[0].Owners()))
+			owners := slices.Collect(maps.Values(loaded.Services[0].Owners))
 			if c.travels {
 				require.Len(t, owners, len(loaded.Services[0].Files))
 				require.Contains(t, owners, project.Owner{UID: c.uid, GID: c.gid, Perm: c.file, Initial: c.uid == 1000 && strings.HasSuffix(c.service, "/dir']")})

@@ -6,7 +6,6 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/corebox-os/corebox/pkg/model/project"
-	"github.com/corebox-os/corebox/pkg/testbed/projecttest"
 )
 
 func TestEveryImageOfAServiceIsPinned(t *testing.T) {
@@ -38,13 +37,13 @@ volumes: {data: }
 	}
 
 	web := services["web"]
-	require.JSONEq(t, `"server@digest"`, string(projecttest.Keys(web)["image"]))
-	require.Contains(t, string(projecttest.Keys(web)["pre_start"]), `"image":"tools@digest"`)
+	require.JSONEq(t, `"server@digest"`, string(web.Definition["image"]))
+	require.Contains(t, string(web.Definition["pre_start"]), `"image":"tools@digest"`)
 	for _, source := range []string{"assets@digest", "reporter@digest", "data"} {
-		require.Contains(t, string(projecttest.Keys(web)["volumes"]), `"source":"`+source+`"`)
+		require.Contains(t, string(web.Definition["volumes"]), `"source":"`+source+`"`)
 	}
 	require.Equal(t, "restic@digest", web.Images[len(web.Images)-1].Pinned)
-	require.JSONEq(t, `"shop-built@digest"`, string(projecttest.Keys(services["built"])["image"]))
-	require.NotContains(t, projecttest.Keys(services["report"]), "pre_start")
+	require.JSONEq(t, `"shop-built@digest"`, string(services["built"].Definition["image"]))
+	require.NotContains(t, services["report"].Definition, "pre_start")
 	require.Empty(t, services["report"].Data, "the volume of a job's image is no data")
 }

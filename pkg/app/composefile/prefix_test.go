@@ -19,7 +19,7 @@ func TestThePagesOfRoutesByPath(t *testing.T) {
 	} {
 		s, err := readSite(t, keys)
 		require.NoError(t, err, keys)
-		route := s.Routes()[0]
+		route := s.Routes[0]
 		require.Equal(t, want, route.Name()+" "+route.URL()+" "+route.Path, keys)
 	}
 }

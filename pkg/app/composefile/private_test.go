@@ -8,7 +8,6 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/corebox-os/corebox/pkg/model/project"
-	"github.com/corebox-os/corebox/pkg/testbed/projecttest"
 )
 
 // readerOf takes the files of a project, among them compose.yaml.
@@ -27,7 +26,7 @@ func TestPrivatePorts(t *testing.T) {
 		require.NoError(t, err)
 		require.True(t, byName["db"].HasPrivatePorts())
 		require.Empty(t, byName["web"].Beside)
-		require.Contains(t, string(projecttest.Keys(byName["db"])["ports"]), `{"host_ip":"127.198.19.1","mode":"ingress","protocol":"tcp","published":"5432","target":5432}`)
+		require.Contains(t, string(byName["db"].Definition["ports"]), `{"host_ip":"127.198.19.1","mode":"ingress","protocol":"tcp","published":"5432","target":5432}`)
 	}
 	for settings, want := range map[string]string{
 		"x-corebox: {private-ports: [0]}":                              "is no port",

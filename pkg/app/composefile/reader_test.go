@@ -5,6 +5,7 @@ import (
 	"io"
 	"os"
 	"path/filepath"
+	"reflect"
 	"regexp"
 	"slices"
 	"strings"
@@ -175,7 +176,7 @@ services:
 	if o.Selector.String() != "role=shop" || *o.Parallel != 2 || *o.Settle != 0 || o.Timeout != nil {
 		t.Errorf("options: %+v", o)
 	}
-	if *front.Lock != (project.Lock{Name: "shop-front", Address: "10.0.0.100", Container: "shop-front-1"}) || !front.PerNode {
+	if !reflect.DeepEqual(*front.Lock, project.Lock{Name: "shop-front", Address: "10.0.0.100", Container: "shop-front-1"}) || !front.PerNode {
 		t.Errorf("front: %+v", front)
 	}
 	equal(t, "constraints", []string{loaded.Placements[0].Constraints.String()}, "corebox.io/role=manager,zone!=a")

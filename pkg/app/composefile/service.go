@@ -20,15 +20,11 @@ import (
 type draft struct {
 	*reader
 	project.Service
-	config   types.ServiceConfig
-	alone    *types.Project // has only the service, and what it uses
-	size     int            // of Files
-	tasks    project.Tasks
-	routes   []project.Route
-	password string // of the routes
-	shipped  map[string]bool
-	owners   map[string]project.Owner
-	warned   map[string]bool // the formats that warnOnce has used
+	config  types.ServiceConfig
+	alone   *types.Project // has only the service, and what it uses
+	size    int            // of Files
+	shipped map[string]bool
+	warned  map[string]bool // the formats that warnOnce has used
 }
 
 func (r *reader) service(name string) (project.Service, project.Placement, error) {
@@ -36,7 +32,7 @@ func (r *reader) service(name string) (project.Service, project.Placement, error
 	if err != nil {
 		return project.Service{}, project.Placement{}, err
 	}
-	d := &draft{reader: r, config: alone.Services[name], alone: alone, shipped: map[string]bool{}, owners: map[string]project.Owner{}, warned: map[string]bool{}}
+	d := &draft{reader: r, config: alone.Services[name], alone: alone, shipped: map[string]bool{}, Owners: map[string]project.Owner{}, warned: map[string]bool{}}
 	d.config.DependsOn = maps.Clone(r.project.Services[name].DependsOn)
 	d.Name, d.RegistryAuth, d.Once = name, r.settings.RegistryAuth, r.isAwaited(name)
 	d.dropBuildTime()
@@ -184,13 +180,8 @@ func (d *draft) encode() error {
 			return err
 		}
 	}
-	d.Definition, d.Resources = project.NewDefinition(keys), project.NewResources(kinds)
-	d.Service = d.WithTasks(d.tasks) // BEFORE findHidden
+	d.Definition, d.Resources = keys, kinds
 	d.findHidden()
-	if len(d.routes) > 0 { // AFTER findHidden, because a name with a certificate is public
-		d.Service = d.WithRoutes(d.routes, d.password)
-	}
-	d.Service = d.WithOwners(d.owners) // AFTER findHidden, because an ID may be equal to a variable
 	return nil
 }
 
@@ -208,7 +199,12 @@ func encodeEach(values map[string]any) (map[string]json.RawMessage, error) {
 
 // findHidden lists the values in the service that its Compose files do not spell out.
 func (d *draft) findHidden() {
-	all, _ := json.Marshal([]any{d.Definition, d.Resources, d.password}) // it is JSON already
+	settings := d.Settings
+	settings.Routes = nil // a name with a certificate is public
+	settings.Owners = nil // an ID may be equal to a variable
+	keys := settings.Stored()
+	maps.Copy(keys, d.Definition)
+	all, _ := json.Marshal([]any{keys, d.Resources, string(d.Password)}) // it is JSON already
 	for value := range d.values {
 		quoted, _ := json.Marshal(value) // a string always encodes
 		if strings.Contains(string(all), string(quoted[1:len(quoted)-1])) {

@@ -8,7 +8,6 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/corebox-os/corebox/pkg/model/project"
-	"github.com/corebox-os/corebox/pkg/testbed/projecttest"
 )
 
 func readSite(t *testing.T, keys string) (project.Service, error) {
@@ -24,26 +23,26 @@ func TestTheSettingsOfASite(t *testing.T) {
 	s, err := readSite(t, names+`https-redirect: [WWW.A.example., c.example], https-trusted-proxies: "${RANGES}", https-auth: {user: team, password: "${PASSWORD}"}`)
 	require.NoError(t, err)
 	want := project.SiteSettings{Login: project.SiteLogin{User: "team"}, Trusted: []netip.Prefix{netip.MustParsePrefix("192.0.2.0/24"), netip.MustParsePrefix("2001:db8::1/128")}}
-	routes := s.Routes()
+	routes := s.Routes
 	require.Len(t, routes, 4)
 	require.Equal(t, want, routes[1].SiteSettings)
 	want.Redirect = "a.example"
 	require.Equal(t, want, routes[2].SiteSettings)
 	require.Equal(t, project.Route{Host: "www.a.example", Service: "web", Port: 80, Upstream: "shop-web", Container: "shop-web-", SiteSettings: want}, routes[2])
-	require.Equal(t, "hunter$2 {x}", s.Password())
-	require.Contains(t, s.Hidden, s.Password())
+	require.Equal(t, "hunter$2 {x}", string(s.Password))
+	require.Contains(t, s.Hidden, string(s.Password))
 
 	open, err := readSite(t, names)
 	require.NoError(t, err)
 	require.Equal(t, open.Summary(), s.Summary(), "the settings replace no container")
-	require.Zero(t, open.Routes()[0].SiteSettings)
+	require.Zero(t, open.Routes[0].SiteSettings)
 
 	s, err = readSite(t, names+`https-auth: {user: team, password: "${PIN}"}`)
 	require.NoError(t, err)
-	require.Equal(t, "0123", s.Password())
+	require.Equal(t, "0123", string(s.Password))
 	s, err = readSite(t, names+`https-auth: {user: team, secret: door}`)
 	require.NoError(t, err)
-	require.Equal(t, project.SiteLogin{User: "team", Secret: "door"}, s.Routes()[0].Login)
+	require.Equal(t, project.SiteLogin{User: "team", Secret: "door"}, s.Routes[0].Login)
 }
 
 func TestBadSettingsOfASite(t *testing.T) {
@@ -99,9 +98,9 @@ func TestAnOverrideDropsWhatOnlyOneApplicationCanHave(t *testing.T) {
 	loaded, err := testReader(t, project.LoadRequest{Files: []string{"compose.yaml", "staging.yaml"}}).read(t.Context())
 	require.NoError(t, err)
 	web := loaded.Services[0]
-	routes := web.Routes()
+	routes := web.Routes
 	require.Len(t, routes, 1)
 	require.Equal(t, "b.example", routes[0].Host)
-	require.NotContains(t, projecttest.Keys(web), "container_name")
-	require.NotContains(t, string(projecttest.Keys(web)["ports"]), "5432")
+	require.NotContains(t, web.Definition, "container_name")
+	require.NotContains(t, string(web.Definition["ports"]), "5432")
 }

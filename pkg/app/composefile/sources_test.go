@@ -13,7 +13,6 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/corebox-os/corebox/pkg/model/project"
-	"github.com/corebox-os/corebox/pkg/testbed/projecttest"
 )
 
 // inProject makes a directory with some files the working directory.
@@ -73,7 +72,7 @@ func TestAPipeIsReadOnce(t *testing.T) {
 		require.NoError(t, <-written)
 		require.Contains(t, fmt.Sprint(err), want)
 		for _, s := range loaded.Services {
-			require.JSONEq(t, `{"TAG": "piped"}`, string(projecttest.Keys(s)["environment"]))
+			require.JSONEq(t, `{"TAG": "piped"}`, string(s.Definition["environment"]))
 		}
 	}
 }
@@ -121,8 +120,8 @@ services:
 		"web.labels":  "own=file\nother=file",
 	})
 	require.NoError(t, err)
-	require.JSONEq(t, `{"OWN": "written", "PASSED": "project", "BOTH": "shell", "A": "2", "B": "1-written-project", "RAW": "\"a$b\""}`, string(projecttest.Keys(services["web"])["environment"]))
-	require.JSONEq(t, `{"own": "written", "other": "file", "io.corebox.egress": "no-metadata"}`, string(projecttest.Keys(services["web"])["labels"]))
+	require.JSONEq(t, `{"OWN": "written", "PASSED": "project", "BOTH": "shell", "A": "2", "B": "1-written-project", "RAW": "\"a$b\""}`, string(services["web"].Definition["environment"]))
+	require.JSONEq(t, `{"own": "written", "other": "file", "io.corebox.egress": "no-metadata"}`, string(services["web"].Definition["labels"]))
 	for want, files := range map[string]map[string]string{
 		"web.env: no such file":                {},
 		"web.env: the value of A is not UTF-8": {"web.env": "A=caf\xe9"},
@@ -208,7 +207,7 @@ func TestAListThatAnOverrideFileAddsToIsNamed(t *testing.T) {
 		require.Contains(t, said, want)
 		if want == "" {
 			require.NotContains(t, said, "!override")
-			require.Len(t, loaded.Services[0].Routes(), strings.Count(settings, ":80"))
+			require.Len(t, loaded.Services[0].Routes, strings.Count(settings, ":80"))
 		}
 	}
 }

@@ -116,7 +116,7 @@ func (d *draft) takeJob(schedule string) error {
 		}
 	}
 	c.SetScale(0)
-	d.tasks.Job = &project.Job{Schedule: schedule, Lock: lock, Timing: timing}
+	d.DeclaredTasks.Job = &project.Job{Schedule: schedule, Lock: lock, Timing: timing}
 	return nil
 }
 

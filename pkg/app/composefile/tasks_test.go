@@ -8,6 +8,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/corebox-os/corebox/pkg/model/project"
+	"github.com/corebox-os/corebox/pkg/testbed/projecttest"
 )
 
 func TestBackupsAndSchedules(t *testing.T) {
@@ -95,7 +96,7 @@ services:
 	require.Equal(t, web.Data, project.Excluded([]project.Service{web}))
 	web.Images = []project.Image{{}}
 	require.NoError(t, checkOptions(backupSettings{}, web))
-	require.ErrorContains(t, checkOptions(backupSettings{}, web.WithBackupOptions(project.BackupOptions{Exclude: []string{"/media/films"}})), "only whole mounts")
+	require.ErrorContains(t, checkOptions(backupSettings{}, projecttest.WithBackupOptions(web, project.BackupOptions{Exclude: []string{"/media/films"}})), "only whole mounts")
 
 	nested := services["nested"]
 	nested.Images = []project.Image{{}}

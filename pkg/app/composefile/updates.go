@@ -34,7 +34,7 @@ func (r *reader) takeAutoUpdates(services []project.Service) error {
 		if s.Tag() == "" && r.request.Group != project.ProxyGroup { // whose owner turns its updates off in this way
 			return fmt.Errorf("service %s: %s.%s needs an image from a registry, with a tag and no digest", s.Name, extension, autoUpdateKey)
 		}
-		services[i] = s.WithAutoUpdate(schedule)
+		services[i].AutoUpdate = schedule
 	}
 	return nil
 }

@@ -107,7 +107,7 @@ func isAbsolute(name string) bool { return path.IsAbs(name) || strings.Index(nam
 func shippedFiles(r Revision) (tree, error) {
 	files := tree{}
 	for _, s := range r.Services {
-		owners := s.Owners()
+		owners := s.Owners
 		for _, f := range s.Files {
 			name, err := originOf(f.Path, r.Inputs.Origins)
 			if err != nil {

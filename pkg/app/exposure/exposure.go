@@ -65,7 +65,7 @@ func guards(s project.Service, all []project.Service) map[project.Port]project.G
 }
 
 func guardOfSite(s project.Service) project.Guard {
-	if slices.ContainsFunc(s.Routes(), func(r project.Route) bool { return r.Login != project.SiteLogin{} }) {
+	if slices.ContainsFunc(s.Routes, func(r project.Route) bool { return r.Login != project.SiteLogin{} }) {
 		return project.OfLogin
 	}
 	return project.OfSite
@@ -73,7 +73,7 @@ func guardOfSite(s project.Service) project.Guard {
 
 // sitePorts returns the container's ports that serve one of its sites. A web server has on port 443 what it has on port 80.
 func sitePorts(s project.Service) (ports []uint16) {
-	for _, route := range s.Routes() {
+	for _, route := range s.Routes {
 		ports = append(ports, route.Port)
 	}
 	if slices.Contains(ports, 80) {

@@ -21,7 +21,7 @@ func publishing(image, ports string) project.Service {
 		}
 		entries = append(entries, `{"target": `+target+`, "protocol": "`+protocol+`"}`)
 	}
-	definition := project.NewDefinition(map[string]json.RawMessage{"ports": json.RawMessage("[" + strings.Join(entries, ",") + "]")})
+	definition := project.Definition{"ports": json.RawMessage("[" + strings.Join(entries, ",") + "]")}
 	return project.Service{Name: image, Images: []project.Image{{Name: image}}, Definition: definition}
 }
 
@@ -47,13 +47,14 @@ func TestWhichPortsGiveADatabaseAway(t *testing.T) {
 }
 
 func TestWhatAServiceExposes(t *testing.T) {
-	app := publishing("app", "5432 5432/udp 6379/udp 5433 443").WithRoutes([]project.Route{{Host: "a.test", Port: 8080}}, "")
+	app := publishing("app", "5432 5432/udp 6379/udp 5433 443")
+	app.Routes = []project.Route{{Host: "a.test", Port: 8080}}
 	e := Of(app, []project.Service{app, publishing("postgres", "")})
 	require.Equal(t, map[project.Port]project.Guard{{Target: 5432, Protocol: "tcp"}: project.OfDatabase}, e.Ports)
 	require.True(t, e.Metadata)
 
 	var site project.Service
-	require.NoError(t, site.Definition.UnmarshalJSON([]byte(`{"ports": [{"host_ip": "`+privateport.Address().String()+`", "target": 80}]}`)))
+	site.Definition = project.Definition{"ports": []byte(`[{"host_ip": "` + privateport.Address().String() + `", "target": 80}]`)}
 	require.True(t, Of(site, nil).Site)
 }
 

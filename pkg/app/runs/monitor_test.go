@@ -34,7 +34,7 @@ func TestAStoppedServiceHasNoTimerToMiss(t *testing.T) {
 		write(l.DefinitionPath(definitionID), project.Pack(text))
 		write(filepath.Join(l.Root, project.AssignmentPath(l.Group)), []byte(`{"services": [{"name": "db", "part": "`+definitionID+`"}]}`))
 	}
-	db := project.Service{Name: "db", Definition: project.NewDefinition(map[string]json.RawMessage{project.TasksKey: json.RawMessage(`{"backup": {"schedule": "daily"}}`)})}
+	db := project.Service{Name: "db", DeclaredTasks: project.Tasks{Backup: &project.Backup{Schedule: "daily"}}}
 	m := Monitor{Root: l.Root, Store: emptyStore{}}
 
 	assign("running", db)

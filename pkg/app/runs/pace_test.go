@@ -17,6 +17,7 @@ import (
 	"github.com/corebox-os/corebox/pkg/model/finding"
 	"github.com/corebox-os/corebox/pkg/model/layout"
 	"github.com/corebox-os/corebox/pkg/model/project"
+	"github.com/corebox-os/corebox/pkg/testbed/projecttest"
 )
 
 // hourlyStore has a setting that prefers hourly backups, and the records of the group shop by service.
@@ -43,8 +44,8 @@ func newShop(t *testing.T, options project.BackupOptions) string {
 	}
 	for name, o := range map[string]project.BackupOptions{"web": {}, "db": options} {
 		volumes := json.RawMessage(`[{"type": "bind", "source": "/srv/` + name + `", "target": "/data"}]`)
-		s := project.Service{Name: name, Data: []string{"/srv/" + name}, Definition: project.NewDefinition(map[string]json.RawMessage{"volumes": volumes})}
-		text, err := json.Marshal(s.WithBackupOptions(o))
+		s := project.Service{Name: name, Data: []string{"/srv/" + name}, Definition: project.Definition{"volumes": volumes}}
+		text, err := json.Marshal(projecttest.WithBackupOptions(s, o))
 		require.NoError(t, err)
 		write(l.DefinitionPath(name), project.Pack(text))
 	}

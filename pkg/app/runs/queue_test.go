@@ -44,7 +44,7 @@ func newBusyNode(t *testing.T, count int, duration func(string) time.Duration) *
 	n := &busyNode{root: t.TempDir(), now: at(24, 0), revision: 1, duration: duration}
 	n.records, n.processes = map[string]Record{}, map[string]time.Time{}
 	volumes := json.RawMessage(`[{"type": "bind", "source": "/srv/db", "target": "/data"}]`)
-	db, err := json.Marshal(project.Service{Name: "db", Data: []string{"/srv/db"}, Definition: project.NewDefinition(map[string]json.RawMessage{"volumes": volumes})})
+	db, err := json.Marshal(project.Service{Name: "db", Data: []string{"/srv/db"}, Definition: project.Definition{"volumes": volumes}})
 	require.NoError(t, err)
 	for i := range count {
 		l := projectdir.Local{Root: n.root, Group: fmt.Sprintf("app%02d", i)}

@@ -38,7 +38,7 @@ func TestWhatIsNoGroupHasNoEntrance(t *testing.T) {
 
 func TestObstacles(t *testing.T) {
 	service := func(image, mode string) (s project.Service) {
-		require.NoError(t, s.Definition.UnmarshalJSON([]byte(`{"network_mode": "`+mode+`"}`)))
+		s.Definition = project.Definition{"network_mode": []byte(`"` + mode + `"`)}
 		s.Images = []project.Image{{Name: image}}
 		return s
 	}

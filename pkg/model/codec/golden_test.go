@@ -22,6 +22,7 @@ var rewriters = map[string]func([]byte) ([]byte, error){
 	"manifest":   rewrite[project.Manifest],
 	"progress":   rewrite[rollout.Progress],
 	"rollout":    rewrite[rollout.Rollout],
+	"service":    rewrite[project.Service],
 }
 
 func rewrite[T any](stored []byte) ([]byte, error) {

@@ -1,7 +1,6 @@
 package project
 
 import (
-	"encoding/json"
 	"fmt"
 	"testing"
 
@@ -11,11 +10,11 @@ import (
 func TestWhatTwoGroupsShare(t *testing.T) {
 	directory := func(source, data string) Service {
 		mounts := fmt.Appendf(nil, `[{"type": "bind", "source": %q}]`, source)
-		return Service{Data: []string{data}, Definition: NewDefinition(map[string]json.RawMessage{"volumes": mounts})}
+		return Service{Data: []string{data}, Definition: Definition{"volumes": mounts}}
 	}
 	volume := func(name, options, device string) Service {
 		text := fmt.Appendf(nil, `{"name": %q, "driver_opts": {"o": %q, "device": %q}}`, name, options, device)
-		return Service{Data: []string{volumePrefix + name}, Resources: NewResources(map[string]map[string]json.RawMessage{"volumes": {"data": text}})}
+		return Service{Data: []string{volumePrefix + name}, Resources: Resources{"volumes": {"data": text}}}
 	}
 	relative, anonymous := directory("./"+FilesDir+"/project/db", "./db"), Service{Data: []string{AnonymousVolume("db", "/data")}}
 	nfs := volume("a", "rw,addr=nas,soft", ":/export/shop")

@@ -1,6 +1,7 @@
 package project
 
 import (
+	"bytes"
 	"fmt"
 	"maps"
 	"slices"
@@ -15,17 +16,23 @@ func (s Service) RunsLike(other Service) bool {
 		"volumes_from", "working_dir",
 	}
 	isInput := func(key string) bool { return slices.Contains(inputs, key) }
-	if s.ImageDigest() != other.ImageDigest() || slices.ContainsFunc(ChangedKeys(s, other), isInput) {
+	if s.ImageDigest() != other.ImageDigest() || slices.ContainsFunc(changedKeys(s.Definition, other.Definition), isInput) {
 		return false
 	}
 	hasSameSecrets := maps.Equal(s.Variables, other.Variables) && maps.Equal(s.Secrets, other.Secrets)
-	hasSameConfigs := len(changedKeys(s.Resources.kinds["configs"], other.Resources.kinds["configs"])) == 0
+	hasSameConfigs := len(changedKeys(s.Resources["configs"], other.Resources["configs"])) == 0
 	return hasSameSecrets && hasSameConfigs && len(ChangedFiles(s.Sums(), other.Sums())) == 0
 }
 
-// ChangedKeys returns the sorted keys in which the Definitions of two services differ.
+// ChangedKeys returns the sorted keys in which the Definitions of two services differ, and then the names of the Settings that do.
 func ChangedKeys(old, now Service) []string {
-	return changedKeys(old.Definition.keys, now.Definition.keys)
+	keys, before, after := changedKeys(old.Definition, now.Definition), old.Stored(), now.Stored()
+	for _, row := range settingsTable {
+		if !bytes.Equal(before[row.StoredKey()], after[row.StoredKey()]) {
+			keys = append(keys, row.Name)
+		}
+	}
+	return keys
 }
 
 // ChangedVariables returns the sorted names in which the environments of two services differ.
@@ -36,7 +43,7 @@ func ChangedVariables(old, now Service) []string {
 // ChangedResources returns KIND.KEY for each network, volume, config and secret in which two services differ.
 func ChangedResources(old, now Service) (names []string) {
 	for _, kind := range []string{"networks", "volumes", "configs", "secrets"} {
-		for _, key := range changedKeys(old.Resources.kinds[kind], now.Resources.kinds[kind]) {
+		for _, key := range changedKeys(old.Resources[kind], now.Resources[kind]) {
 			names = append(names, kind+"."+key)
 		}
 	}

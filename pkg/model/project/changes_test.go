@@ -32,7 +32,7 @@ func TestWhatAServiceRuns(t *testing.T) {
 		"a file's content":         {edited(func(s *Service) { s.Files = []File{{Path: "project/1.sql", Data: []byte("b")}} }), false},
 		"no file":                  {edited(func(s *Service) { s.Files = nil }), false},
 		"a secret's value":         {edited(func(s *Service) { s.Variables = map[string]string{"KEY": "2"} }), false},
-		"an inline config":         {edited(func(s *Service) { s.Resources.kinds = map[string]object{"configs": {"c": []byte(`{}`)}} }), false},
+		"an inline config":         {edited(func(s *Service) { s.Resources = map[string]object{"configs": {"c": []byte(`{}`)}} }), false},
 	} {
 		require.Equal(t, test.isLike, old.RunsLike(test.next), name)
 		require.Equal(t, test.isLike, test.next.RunsLike(old), name)

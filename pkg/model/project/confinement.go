@@ -12,7 +12,7 @@ import (
 func (s Service) IsConfined() bool { return s.Egress() == egress.Confined }
 
 // IsConfinedByDefault reports whether the service is confined although its file has not asked for that, as in a copy.
-func (s Service) IsConfinedByDefault() bool { return s.IsConfined() && !s.EgressSettings().Confined }
+func (s Service) IsConfinedByDefault() bool { return s.IsConfined() && !s.EgressSettings.Confined }
 
 // CanConnectOut reports whether the service is not confined, and has a network that is not another service's.
 func (s Service) CanConnectOut() bool {
@@ -21,7 +21,7 @@ func (s Service) CanConnectOut() bool {
 }
 
 // IsOpenByDefault reports whether the service can connect out although its file has not asked for that.
-func (s Service) IsOpenByDefault() bool { return s.CanConnectOut() && !s.EgressSettings().Unconfined }
+func (s Service) IsOpenByDefault() bool { return s.CanConnectOut() && !s.EgressSettings.Unconfined }
 
 // WithDefaultConfinement confines or frees a service whose file leaves that open, and reports whether that is a change.
 func (s Service) WithDefaultConfinement(isConfined bool) (_ Service, isChanged bool) {
@@ -39,7 +39,7 @@ func (s Service) WhyUnconfinable() string {
 	if !s.HasOwnNetwork() {
 		return "network_mode: " + s.NetworkMode()
 	}
-	networks := s.Resources.kinds["networks"]
+	networks := s.Resources["networks"]
 	for _, key := range slices.Sorted(maps.Keys(networks)) {
 		if driver := field[string](field[object](networks, key), "driver"); driver == "macvlan" || driver == "ipvlan" {
 			return "the " + driver + " network " + key

@@ -33,8 +33,9 @@ func TestAFilesChoiceOfConfinementHolds(t *testing.T) {
 	_, isChanged = confined.WithDefaultConfinement(true)
 	require.False(t, isChanged)
 	require.Equal(t, Service{}.DefaultEgress(), freed.Egress())
-	_, isChanged = confined.WithEgressSettings(EgressSettings{Confined: true}).WithDefaultConfinement(false)
+	confined.EgressSettings.Confined, freed.EgressSettings.Unconfined = true, true
+	_, isChanged = confined.WithDefaultConfinement(false)
 	require.False(t, isChanged)
-	_, isChanged = freed.WithEgressSettings(EgressSettings{Unconfined: true}).WithDefaultConfinement(true)
+	_, isChanged = freed.WithDefaultConfinement(true)
 	require.False(t, isChanged)
 }

@@ -48,7 +48,7 @@ func (s Service) SourceOfFile(name string) FileSource {
 		if name != target && name != path.Join("/run/secrets", target) {
 			continue
 		}
-		variable := field[struct{ Environment string }](s.Resources.kinds["secrets"], secret.Source).Environment
+		variable := field[struct{ Environment string }](s.Resources["secrets"], secret.Source).Environment
 		if variable != "" {
 			return FileSource{Sum: File{Data: []byte(s.Variables[variable])}.Sum()}
 		}

@@ -7,38 +7,17 @@ import (
 	"slices"
 )
 
-// Only this package looks into the JSON of a service. Accessors decode what they need, and never encode it again. An edit
+// Only this package looks into Compose's JSON. Accessors decode what they need, and never encode it again. An edit
 // returns a copy in which all other keys have the bytes that they had, so unknown keys and digests survive it.
 
 // An object is a mapping of a Compose file.
 type object = map[string]json.RawMessage
 
-// A Definition is a service as `docker compose config` prints it. The methods of Service read and edit it.
-type Definition struct{ keys object }
+// A Definition is a service as `docker compose config` prints it. It has none of the service's Settings.
+type Definition object
 
-// NewDefinition is for the reader of Compose files, which passes all keys at once.
-func NewDefinition(keys map[string]json.RawMessage) Definition { return Definition{keys} }
-
-// MarshalJSON sorts the keys, and keeps the order and the spelling inside their values.
-func (d Definition) MarshalJSON() ([]byte, error) { return json.Marshal(d.keys) }
-
-// UnmarshalJSON accepts any key.
-func (d *Definition) UnmarshalJSON(text []byte) error { return json.Unmarshal(text, &d.keys) }
-
-// Resources are the networks, volumes, configs and secrets that a service uses.
-type Resources struct{ kinds map[string]object }
-
-// NewResources is for the reader of Compose files, which passes them by kind and key.
-func NewResources(kinds map[string]map[string]json.RawMessage) Resources { return Resources{kinds} }
-
-// IsZero keeps empty Resources out of a stored Service.
-func (r Resources) IsZero() bool { return len(r.kinds) == 0 }
-
-// MarshalJSON sorts the kinds and their keys.
-func (r Resources) MarshalJSON() ([]byte, error) { return json.Marshal(r.kinds) }
-
-// UnmarshalJSON accepts any kind.
-func (r *Resources) UnmarshalJSON(text []byte) error { return json.Unmarshal(text, &r.kinds) }
+// Resources are the networks, volumes, configs and secrets that a service uses, by kind and key.
+type Resources map[string]object
 
 func decode[T any](text json.RawMessage) (value T) {
 	_ = json.Unmarshal(text, &value) // the reader has written it, if it is there
@@ -55,22 +34,22 @@ func encode[T any](value T) json.RawMessage {
 }
 
 // get is field for a key of the service's Definition.
-func get[T any](s Service, key string) T { return field[T](s.Definition.keys, key) }
+func get[T any](s Service, key string) T { return field[T](s.Definition, key) }
 
-func (s Service) has(key string) bool { return s.Definition.keys[key] != nil }
+func (s Service) has(key string) bool { return s.Definition[key] != nil }
 
 func (s Service) with(key string, value json.RawMessage) Service {
 	keys := object{}
-	maps.Copy(keys, s.Definition.keys)
+	maps.Copy(keys, s.Definition)
 	keys[key] = value
-	s.Definition.keys = keys
+	s.Definition = keys
 	return s
 }
 
 func (s Service) without(keys ...string) Service {
-	s.Definition.keys = maps.Clone(s.Definition.keys)
+	s.Definition = maps.Clone(s.Definition)
 	for _, key := range keys {
-		delete(s.Definition.keys, key)
+		delete(s.Definition, key)
 	}
 	return s
 }
@@ -79,7 +58,7 @@ func (s Service) without(keys ...string) Service {
 func (s Service) keysFrom(other Service, keys ...string) Service {
 	s = s.without(keys...)
 	for _, key := range keys {
-		if value, isGiven := other.Definition.keys[key]; isGiven {
+		if value, isGiven := other.Definition[key]; isGiven {
 			s = s.with(key, value)
 		}
 	}

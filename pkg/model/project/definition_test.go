@@ -41,7 +41,7 @@ func (g generator) definition(later string) []string {
 		`"ports":[` + extended(`"host_ip":"`+privateport.Address().String()+`"`, `"target":80`, `"published":"80"`, `"protocol":"tcp"`) + `]`,
 		`"pre_start":[` + extended(`"image":"hook"`) + `,{}]`,
 		`"volumes":[` + extended(`"type":"bind"`, `"source":"/srv"`, `"target":"/data"`, `"read_only":false`) + `,{"type":"image","source":"tools","target":"/bin"}]`,
-		`"` + OwnersKey + `":{"a":{"uid":1}}`,
+		`"x-corebox-owners":{"a":{"uid":1,"gid":0,"perm":0}}`,
 	}
 	for i := range 1 + g.IntN(5) {
 		members = append(members, fmt.Sprintf(`"%c%d":%s`, 'a'+g.IntN(26), i, g.unknown()))
@@ -100,26 +100,21 @@ func edits(t *testing.T) map[string]edit {
 	}
 	isInit := func(target string) bool { return target == "/init" }
 	return map[string]edit{
-		"Isolated":           {"labels network_mode volumes", "deploy ports volume:data", func(s Service) Service { return s.Isolated(readOnly(s), nil) }},
-		"Stop":               {"deploy scale " + stoppedKey, "", Service.Stop},
-		"Stop and Start":     {"", "", func(s Service) Service { return s.Stop().Start() }},
-		"WithAutoUpdate":     {AutoUpdateKey, "", func(s Service) Service { return s.WithAutoUpdate("@daily") }},
-		"WithBackup":         {TasksKey, "", func(s Service) Service { return s.WithBackup(Backup{Repository: "/srv"}) }},
-		"WithCommandOf":      {"entrypoint", "command", func(s Service) Service { return s.WithCommandOf(other) }},
-		"WithDefaultOrder":   {"deploy", "", func(s Service) Service { return s.WithDefaultOrder(StartFirst) }},
-		"WithDetour":         {"labels ports", "", func(s Service) Service { return s.WithDetour(detour, "web") }},
-		"WithImage":          {"image", "", func(s Service) Service { return s.WithImage(Image{Pinned: "web:2"}) }},
-		"WithImageOf":        {"image", "", func(s Service) Service { return s.WithImageOf(other) }},
-		"WithMount":          {"tmpfs volumes", "", func(s Service) Service { return s.WithMount(VolumeEntry{Type: "volume", Target: "/cache"}) }},
-		"WithOtherImages":    {"pre_start volumes", "", pin},
-		"WithOwners":         {OwnersKey, "", func(s Service) Service { return s.WithOwners(map[string]Owner{"b": {}}) }},
-		"WithOwners of none": {"", OwnersKey, func(s Service) Service { return s.WithOwners(nil) }},
-		"WithRoutes":         {RoutesKey, "", func(s Service) Service { return s.WithRoutes([]Route{{Host: "a.test"}}, "") }},
-		"WithScale":          {"deploy scale", "", func(s Service) Service { return s.WithScale(3) }},
-		"WithVolume":         {"volume:more", "", func(s Service) Service { return s.WithVolume("more", Resource{}).WithVolume("data", Resource{}) }},
-		"WithVolumeEntries":  {"volumes", "", func(s Service) Service { return s.WithVolumeEntries(readOnly(s)) }},
-		"WithoutChecks":      {"healthcheck", "", Service.WithoutChecks},
-		"WithoutConfigsAt":   {"configs", "", func(s Service) Service { return s.WithoutConfigsAt(isInit) }},
+		"Isolated":          {"labels network_mode volumes", "deploy ports volume:data", func(s Service) Service { return s.Isolated(readOnly(s), nil) }},
+		"Stop":              {"deploy scale x-corebox-stopped", "", Service.Stop},
+		"Stop and Start":    {"", "", func(s Service) Service { return s.Stop().Start() }},
+		"WithCommandOf":     {"entrypoint", "command", func(s Service) Service { return s.WithCommandOf(other) }},
+		"WithDefaultOrder":  {"deploy", "", func(s Service) Service { return s.WithDefaultOrder(StartFirst) }},
+		"WithDetour":        {"labels ports", "", func(s Service) Service { return s.WithDetour(detour, "web") }},
+		"WithImage":         {"image", "", func(s Service) Service { return s.WithImage(Image{Pinned: "web:2"}) }},
+		"WithImageOf":       {"image", "", func(s Service) Service { return s.WithImageOf(other) }},
+		"WithMount":         {"tmpfs volumes", "", func(s Service) Service { return s.WithMount(VolumeEntry{Type: "volume", Target: "/cache"}) }},
+		"WithOtherImages":   {"pre_start volumes", "", pin},
+		"WithScale":         {"deploy scale", "", func(s Service) Service { return s.WithScale(3) }},
+		"WithVolume":        {"volume:more", "", func(s Service) Service { return s.WithVolume("more", Resource{}).WithVolume("data", Resource{}) }},
+		"WithVolumeEntries": {"volumes", "", func(s Service) Service { return s.WithVolumeEntries(readOnly(s)) }},
+		"WithoutChecks":     {"healthcheck", "", Service.WithoutChecks},
+		"WithoutConfigsAt":  {"configs", "", func(s Service) Service { return s.WithoutConfigsAt(isInit) }},
 	}
 }
 

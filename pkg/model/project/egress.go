@@ -6,9 +6,6 @@ import (
 	"github.com/corebox-os/corebox/pkg/model/egress"
 )
 
-// EgressKey is the key of a Definition that has its EgressSettings. A change of only this key replaces no container.
-const EgressKey = "x-corebox-egress"
-
 // EgressSettings are the exceptions that a service's file makes.
 type EgressSettings struct {
 	// Metadata says that the service may read the hoster's metadata service.
@@ -17,17 +14,6 @@ type EgressSettings struct {
 	Confined bool `json:"confined,omitempty"`
 	// Unconfined says that a copy of the service may connect to other hosts.
 	Unconfined bool `json:"unconfined,omitempty"`
-}
-
-// EgressSettings returns the zero value for most services.
-func (s Service) EgressSettings() EgressSettings { return get[EgressSettings](s, EgressKey) }
-
-// WithEgressSettings leaves the service's Egress as it is.
-func (s Service) WithEgressSettings(settings EgressSettings) Service {
-	if settings == (EgressSettings{}) {
-		return s.without(EgressKey)
-	}
-	return s.with(EgressKey, encode(settings))
 }
 
 // Egress returns the value of egress.Label that the service's containers get, or "".
@@ -52,7 +38,7 @@ func (s Service) WithEgress(value string) Service {
 // DefaultEgress returns the Egress of a service that is not confined.
 func (s Service) DefaultEgress() string {
 	followsAnother := strings.HasPrefix(s.NetworkMode(), servicePrefix)
-	if s.EgressSettings().Metadata || followsAnother || s.NetworkMode() == "none" {
+	if s.EgressSettings.Metadata || followsAnother || s.NetworkMode() == "none" {
 		return ""
 	}
 	return egress.NoMetadata

@@ -23,7 +23,7 @@ func (s Service) names() []string {
 	for _, image := range s.Images {
 		names = append(names, image.Name)
 	}
-	for _, route := range s.Routes() {
+	for _, route := range s.Routes {
 		names = append(names, fmt.Sprintf("https://%s:%d", route.Name(), route.Port))
 	}
 	for _, port := range s.Ports() {

@@ -19,8 +19,6 @@ import (
 )
 
 const (
-	// RoutesKey is the key of a Definition that has the service's Routes.
-	RoutesKey = "x-corebox-https"
 	// MaxRoutes is how many names a project may have. Each path counts.
 	MaxRoutes = 32
 
@@ -55,15 +53,6 @@ type Route struct {
 	// Unreadable has the stored text of invalid settings. The route then has none, and its site is closed.
 	Unreadable json.RawMessage `json:"unreadable,omitempty"`
 	Unknown    codec.Unknown   `json:",embed"`
-}
-
-// Routes returns nil for most services.
-func (s Service) Routes() []Route {
-	routes := get[[]Route](s, RoutesKey)
-	for i := range routes {
-		routes[i].Unknown = nil // the password
-	}
-	return routes
 }
 
 // Equal reports whether all fields are the same.

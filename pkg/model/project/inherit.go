@@ -10,6 +10,8 @@ import (
 	"slices"
 	"strings"
 	"time"
+
+	"github.com/corebox-os/corebox/pkg/model/codec"
 )
 
 // This file gives the cluster's backups to the services that declare none. No revision has them, so they hold for
@@ -30,7 +32,7 @@ const CheckName = "_check"
 
 // Public returns the setting without its credentials. That is enough for a plan, a status and a schedule.
 func (c ClusterBackup) Public() ClusterBackup {
-	c.Password, c.Environment, c.Files = "", nil, nil
+	c.Password, c.Environment, c.Files, c.Unknown = "", nil, nil, nil
 	if scheme, rest, isURL := strings.Cut(c.Repository, "://"); isURL && strings.Contains(rest, "@") && !strings.HasPrefix(scheme, "sftp") {
 		c.Repository = scheme + "://***" + rest[strings.LastIndex(rest, "@"):]
 	} else if strings.HasPrefix(scheme, "rest:") && strings.Contains(scheme, "@") { // which lacks http://
@@ -105,6 +107,8 @@ type BackupOptions struct {
 	Keep          map[string]int `json:"keep,omitempty"`
 	TrialInterval time.Duration  `json:"trialInterval,omitempty"`
 	OnlyVerifies  bool           `json:"onlyVerifies,omitempty"`
+
+	Unknown codec.Unknown `json:",embed"`
 }
 
 func (o BackupOptions) adjust(b Backup) Backup {
@@ -122,14 +126,7 @@ func (o BackupOptions) adjust(b Backup) Backup {
 
 // BackupOptions returns the zero value for most services.
 func (s Service) BackupOptions() BackupOptions {
-	return *cmp.Or(s.Start().DeclaredTasks().BackupOptions, &BackupOptions{})
-}
-
-// WithBackupOptions returns a copy of the service that has others.
-func (s Service) WithBackupOptions(o BackupOptions) Service {
-	tasks := s.DeclaredTasks()
-	tasks.BackupOptions = &o
-	return s.WithTasks(tasks)
+	return *cmp.Or(s.Start().DeclaredTasks.BackupOptions, &BackupOptions{})
 }
 
 // Inherit returns the services of a group with the cluster's backups, which may be nil. Services that share data are on
@@ -169,7 +166,7 @@ func isInUse(data []string, services []Service) bool {
 }
 
 func (s Service) mayInherit() bool {
-	return s.DeclaredTasks().Backup == nil && !s.PerNode && !s.BackupOptions().IsOff
+	return s.DeclaredTasks.Backup == nil && !s.PerNode && !s.BackupOptions().IsOff
 }
 
 // inherits reports whether some data is for this service to save. Of several writers, the writer with BackupOptions saves it.
@@ -182,7 +179,7 @@ func (s Service) inherits(data string, all []Service) bool {
 		if !other.savesAllOf(data) {
 			return false
 		}
-		if other.DeclaredTasks().Backup != nil {
+		if other.DeclaredTasks.Backup != nil {
 			return slices.Contains(other.SavedData(), data)
 		}
 		return other.mayInherit() && other.canSave(data) && other.claimOnData() > s.claimOnData()
@@ -192,7 +189,7 @@ func (s Service) inherits(data string, all []Service) bool {
 // savesAllOf is false if the service mounts only subpaths of a volume, or has a dump command that may be for its other data.
 func (s Service) savesAllOf(data string) bool {
 	dump := s.BackupOptions().Dump
-	if own := s.DeclaredTasks().Backup; own != nil {
+	if own := s.DeclaredTasks.Backup; own != nil {
 		dump = own.Dump
 	}
 	if len(dump) > 0 && len(s.WrittenData()) > 1 {
@@ -224,7 +221,7 @@ func (s Service) WritableTargets() (targets []string) {
 }
 
 func (s Service) claimOnData() int {
-	switch tasks := s.Start().DeclaredTasks(); {
+	switch tasks := s.Start().DeclaredTasks; {
 	case s.Once, tasks.Job != nil:
 		return 0
 	case tasks.BackupOptions == nil:

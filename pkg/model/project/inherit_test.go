@@ -15,16 +15,17 @@ import (
 
 // writerOf returns a service that mounts some volumes at /NAME, or their subpaths at /NAME/SUBPATH.
 func writerOf(name string, tasks Tasks, volumes ...string) Service {
-	s := Service{Name: name, Definition: NewDefinition(map[string]json.RawMessage{}), Resources: NewResources(map[string]map[string]json.RawMessage{"volumes": {}})}
+	s := Service{Name: name, Definition: Definition{}, Resources: Resources{"volumes": {}}}
 	var mounts []string
 	for _, place := range volumes {
 		volume, subpath, _ := strings.Cut(place, "/")
 		mounts = append(mounts, fmt.Sprintf(`{"type": "volume", "source": %q, "target": "/%s", "volume": {"subpath": %q}}`, volume, place, subpath))
-		s.Resources.kinds["volumes"][volume] = fmt.Appendf(nil, `{"name": %q}`, volume)
+		s.Resources["volumes"][volume] = fmt.Appendf(nil, `{"name": %q}`, volume)
 		s.Data = append(s.Data, volumePrefix+volume)
 	}
-	s.Definition.keys["volumes"] = json.RawMessage("[" + strings.Join(mounts, ",") + "]")
-	return s.WithTasks(tasks)
+	s.Definition["volumes"] = json.RawMessage("[" + strings.Join(mounts, ",") + "]")
+	s.DeclaredTasks = tasks
+	return s
 }
 
 func saversOf(services []Service, data string) (names []string) {

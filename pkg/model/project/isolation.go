@@ -12,7 +12,7 @@ const (
 	ties = "container_name depends_on deploy dns dns_opt dns_search external_links links logging mac_address networks ports restart scale volumes_from"
 	// trialKeys are ALL that an instance on trial keeps, so that a key which Compose adds later grants nothing.
 	trialKeys = "cap_drop command configs domainname entrypoint environment extra_hosts group_add healthcheck hostname image init platform " +
-		"read_only secrets shm_size stdin_open stop_grace_period stop_signal tmpfs tty ulimits user volumes working_dir " + OwnersKey
+		"read_only secrets shm_size stdin_open stop_grace_period stop_signal tmpfs tty ulimits user volumes working_dir"
 	// privileges are the other keys that a service may not start without.
 	privileges = "device_cgroup_rules devices gpus ipc pid post_start pre_start privileged sysctls use_api_socket userns_mode"
 	// harmless are the items of cap_add and security_opt that give a container no more than it has by default.
@@ -34,9 +34,9 @@ func (s Service) Isolated(mounts []VolumeEntry, labels map[string]string) Servic
 		}
 	}
 	s.Lock, s.Completes = nil, false
-	s.Resources.kinds = maps.Clone(s.Resources.kinds)
-	delete(s.Resources.kinds, "networks")
-	delete(s.Resources.kinds, "volumes")
+	s.Resources = maps.Clone(s.Resources)
+	delete(s.Resources, "networks")
+	delete(s.Resources, "volumes")
 	s = s.WithVolumeEntries(mounts)
 	s = s.with("network_mode", encode("none"))
 	return s.with("labels", encode(labels))
@@ -46,7 +46,8 @@ func (s Service) Isolated(mounts []VolumeEntry, labels map[string]string) Servic
 // the first key that the service has lost and may need, or "". It comes BEFORE Isolated, whose keys it would remove.
 func (s Service) Confined(memory int64) (_ Service, withheld string) {
 	s = s.Start()
-	for _, key := range slices.Sorted(maps.Keys(s.Definition.keys)) {
+	s.Settings = Settings{Owners: s.Owners}
+	for _, key := range slices.Sorted(maps.Keys(s.Definition)) {
 		isWithheld := hasWord(privileges, key)
 		switch {
 		case key == "cap_add", key == "security_opt":

@@ -4,6 +4,18 @@ import "github.com/corebox-os/corebox/pkg/model/codec"
 
 // This file connects the types to their stored forms. Each plain type lacks the methods, which would call themselves.
 
+type plainService Service
+
+// MarshalJSON returns the stored form.
+func (s Service) MarshalJSON() ([]byte, error) {
+	return codec.Service(settingsTable).Encode(plainService(s))
+}
+
+// UnmarshalJSON undoes MarshalJSON.
+func (s *Service) UnmarshalJSON(text []byte) error {
+	return codec.Service(settingsTable).Decode(text, (*plainService)(s))
+}
+
 type plainRoute Route
 
 // MarshalJSON returns the stored form.

@@ -96,7 +96,7 @@ func (s Service) Member(application string) Member {
 	m.Role = RoleOf(s.Name, s.Repository(), slices.Concat(slices.Collect(maps.Keys(s.labels())), slices.Collect(maps.Keys(s.Environment()))))
 	switch {
 	case m.Role != "":
-	case len(s.Routes()) > 0:
+	case len(s.Routes) > 0:
 		m.Role = SiteRole
 	case m.HasData && len(s.Dependencies()) == 0:
 		m.Role = StoreRole
@@ -126,7 +126,7 @@ func (s Service) Endpoints(application string) (all []Endpoint) {
 		for _, name := range slices.Concat(names, n.Aliases) {
 			e.Names = append(e.Names, strings.ToLower(name))
 		}
-		if definition := field[object](s.Resources.kinds["networks"], n.Key); !n.External {
+		if definition := field[object](s.Resources["networks"], n.Key); !n.External {
 			isOpen := !field[bool](definition, "internal")
 			e.Gateways = &Gateways{IPv4: isOpen && string(definition["enable_ipv4"]) != "false", IPv6: isOpen && field[bool](definition, "enable_ipv6")}
 		}
@@ -147,7 +147,7 @@ func (s Service) settingsText() string {
 	for name, value := range s.Environment() {
 		lines = append(lines, name+"="+value)
 	}
-	for _, config := range s.Resources.kinds["configs"] {
+	for _, config := range s.Resources["configs"] {
 		lines = append(lines, field[string](decode[object](config), "content"))
 	}
 	size := 0

@@ -29,7 +29,7 @@ func (n Network) Parent() string {
 
 // Networks returns the networks in the service's Resources, sorted by key.
 func (s Service) Networks() (networks []Network) {
-	all, settings := s.Resources.kinds["networks"], get[map[string]object](s, "networks")
+	all, settings := s.Resources["networks"], get[map[string]object](s, "networks")
 	for _, key := range slices.Sorted(maps.Keys(all)) {
 		definition := field[object](all, key)
 		var subnets []netip.Prefix
@@ -69,7 +69,7 @@ func bridged(definition object, subnets []netip.Prefix) []netip.Prefix {
 // JoinedNetworks returns the engine's names for the networks that the Definition lists. With a NetworkMode it lists none.
 func (s Service) JoinedNetworks() (names []string) {
 	for _, key := range slices.Sorted(maps.Keys(get[object](s, "networks"))) {
-		names = append(names, field[Resource](s.Resources.kinds["networks"], key).Name)
+		names = append(names, field[Resource](s.Resources["networks"], key).Name)
 	}
 	return names
 }

@@ -48,7 +48,7 @@ func (s Service) TargetsOf(data string) (targets []string) {
 func (s Service) unwrittenVolumes(all []Service) []string {
 	return slices.DeleteFunc(s.savableReads(), func(data string) bool {
 		isAnothers := slices.ContainsFunc(all, func(other Service) bool {
-			hasOwnBackup := other.DeclaredTasks().Backup != nil && slices.Contains(other.SavedData(), data)
+			hasOwnBackup := other.DeclaredTasks.Backup != nil && slices.Contains(other.SavedData(), data)
 			comesFirst := other.mayInherit() && slices.Contains(other.savableReads(), data) && other.claimOnData() > s.claimOnData()
 			return slices.Contains(other.WrittenData(), data) || hasOwnBackup || comesFirst
 		})

@@ -7,8 +7,8 @@ import (
 )
 
 func readerOf(name string, tasks Tasks, volume Resource) Service {
-	s := Service{Name: name, Data: []string{volumePrefix + volume.Name}}.WithVolume("key", volume)
-	return s.WithVolumeEntries([]VolumeEntry{{Type: "volume", Source: "key", Target: "/photos", ReadOnly: true}}).WithTasks(tasks)
+	s := Service{Name: name, Data: []string{volumePrefix + volume.Name}, DeclaredTasks: tasks}.WithVolume("key", volume)
+	return s.WithVolumeEntries([]VolumeEntry{{Type: "volume", Source: "key", Target: "/photos", ReadOnly: true}})
 }
 
 func TestAVolumeThatIsOnlyReadIsSavedByAReader(t *testing.T) {

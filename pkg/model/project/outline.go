@@ -37,15 +37,16 @@ type Outline struct {
 // Outlined returns a service without its variables, and with the SHA-256 of each file in the place of its content.
 func (s Service) Outlined() Service {
 	outline := Service{Name: s.Name, Images: s.Images, Once: s.Once, Completes: s.Completes, PerNode: s.PerNode, Lock: s.Lock}
-	outline.Resources.kinds = map[string]object{"networks": s.Resources.kinds["networks"], "volumes": s.Resources.kinds["volumes"]}
+	outline.Settings = s.outlined()
+	outline.Resources = Resources{"networks": s.Resources["networks"], "volumes": s.Resources["volumes"]}
 	outline = outline.keysFrom(s,
 		"container_name", "depends_on", "deploy", "devices", "image", "ipc", "mac_address", "network_mode", "networks", "pid", "ports", "scale",
 		"stop_grace_period", "tmpfs", "volumes", "volumes_from",
 	)
 	if s.IsStopped() {
-		outline = outline.with(stoppedKey, json.RawMessage("{}")) // the real value has the password of the backups
+		outline.BeforeStop = &BeforeStop{} // the real value has the password of the backups
 	}
-	outline = outline.with(summaryKey, encode(s.Summary()))
+	outline.OutlineSummary = s.Summary()
 	outline.Data = s.Data
 	outline.Files = s.Sums()
 	return outline
@@ -106,11 +107,11 @@ func (s Service) StopGrace() time.Duration {
 // Scale returns the number of a service's containers on each of its nodes.
 func (s Service) Scale() int {
 	var deploy struct{ Replicas *int }
-	_ = json.Unmarshal(s.Definition.keys["deploy"], &deploy) // most have none
+	_ = json.Unmarshal(s.Definition["deploy"], &deploy) // most have none
 	scale := 1
 	if deploy.Replicas != nil {
 		scale = *deploy.Replicas
 	}
-	_ = json.Unmarshal(s.Definition.keys["scale"], &scale) // most have no scale
+	_ = json.Unmarshal(s.Definition["scale"], &scale) // most have no scale
 	return scale
 }

@@ -41,7 +41,7 @@ func (s Service) Ports() []Port {
 
 func (s Service) labels() map[string]string {
 	labels := map[string]string{}
-	_ = json.Unmarshal(s.Definition.keys["labels"], &labels) // it may have none
+	_ = json.Unmarshal(s.Definition["labels"], &labels) // it may have none
 	return labels
 }
 

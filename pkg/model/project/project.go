@@ -1,6 +1,6 @@
 // Package project is the model of a Compose project that runs as a group: its records in the store and on a node, and
-// the requests to the helper process, which links Compose. It is the only package that looks into the JSON of a Service.
-// Other packages use the accessors and edits, so a new setting gets its accessor here.
+// the requests to the helper process, which links Compose. A Service has Compose's keys in its Definition, which other
+// packages read through accessors, and what corebox adds in its Settings.
 //
 // It runs everywhere: on the workstation, in noded, in the helper process, and in boxd, the firewall and the updater, which
 // read what is deployed. So it does not link Compose, and reads no Compose file. See docs/adr/0063-compose-groups.md.
@@ -102,44 +102,6 @@ func (m Manifest) Encode() []byte {
 	return text
 }
 
-func decodeStrictly(r io.Reader, into *Service) error {
-	decoder := json.NewDecoder(r)
-	decoder.DisallowUnknownFields()
-	return decoder.Decode(into)
-}
-
-// A Service is the definition of a service: all that a node needs to run it.
-type Service struct {
-	Name       string            `json:"name"`
-	Definition Definition        `json:"definition"`
-	Resources  Resources         `json:"resources,omitzero"`
-	Variables  map[string]string `json:"variables,omitempty"` // that its secrets are read from
-	Files      []File            `json:"files,omitempty"`
-	Archive    *Archive          `json:"archive,omitempty"`
-	Images     []Image           `json:"images,omitempty"`
-	// Hidden are the values that came from the environment, .env and env_file.
-	Hidden []string `json:"hidden,omitempty"`
-	// Secrets are the names of the cluster's secrets, by their keys in the Compose file.
-	Secrets      map[string]string `json:"secrets,omitempty"`
-	RegistryAuth string            `json:"registryAuth,omitempty"` // the name of a secret
-
-	// Data names the volumes and directories that it keeps data in.
-	Data    []string `json:"data,omitempty"`
-	PerNode bool     `json:"perNode,omitempty"` // each of its nodes may have data of its own
-	// Beside has the services that must run on each of its nodes, with the way to lift that need.
-	Beside map[string]string `json:"beside,omitempty"`
-	// Claims are the ports and the container name that no other container of the node can have.
-	Claims []string `json:"claims,omitempty"`
-	// Published says that other nodes can reach all its ports under their own numbers.
-	Published bool  `json:"published,omitempty"`
-	Once      bool  `json:"once,omitempty"`      // others wait for it to complete
-	Completes bool  `json:"completes,omitempty"` // an exit with 0 is no failure
-	Lock      *Lock `json:"lock,omitempty"`
-
-	// Inherited is set by Inherit, and never stored or sent.
-	Inherited *Backup `json:"-"`
-}
-
 // Repository returns the name of a service's image without its tag and digest.
 func (s Service) Repository() string {
 	if len(s.Images) == 0 {
@@ -181,6 +143,8 @@ type File struct {
 	Mode fs.FileMode `json:"mode"`
 	Data []byte      `json:"data,omitempty"` // the content, or the target of a symbolic link
 	sum  []byte      // of Data, if an Archive has given that
+
+	Unknown codec.Unknown `json:",embed"`
 }
 
 // Sum returns the SHA-256 of the file's Data.
@@ -203,6 +167,8 @@ type Image struct {
 
 	// Postgres is the result of PostgresOf. Only the reader has it, and only if it has read the image's config.
 	Postgres string `json:"-"`
+
+	Unknown codec.Unknown `json:",embed"`
 }
 
 // A Blob is a file of an image.
@@ -217,6 +183,8 @@ type Lock struct {
 	Address   string `json:"address,omitempty"`
 	TTL       string `json:"ttl,omitempty"`
 	Container string `json:"container"`
+
+	Unknown codec.Unknown `json:",embed"`
 }
 
 // Pack returns a definition as it is stored.
@@ -241,8 +209,11 @@ func Unpack(packed []byte) ([]byte, error) {
 func ParseService(packed []byte) (Service, error) {
 	var s Service
 	plain, err := Unpack(packed)
-	if err != nil || decodeStrictly(bytes.NewReader(plain), &s) != nil { // json's error may quote a value
+	if err != nil || json.Unmarshal(plain, &s) != nil { // json's error may quote a value
 		return Service{}, errors.New("cannot read a service of the Compose project: it is damaged, or needs a later release")
+	}
+	if err := codec.CheckNeeds(s.Unknown); err != nil {
+		return Service{}, fmt.Errorf("cannot use service %s: %w", s.Name, err)
 	}
 	return s, nil
 }

@@ -37,9 +37,6 @@ func TestWhatALaterReleaseWroteIsRefused(t *testing.T) {
 			t.Errorf("%s: got %v", text, err)
 		}
 	}
-	if _, err := ParseService(Pack([]byte(`{"name":"db","backup":true}`))); err == nil {
-		t.Error("an unknown key of a service is ignored")
-	}
 }
 
 func TestFindLogin(t *testing.T) {

@@ -12,10 +12,10 @@ func IsReadableByAll(mode fs.FileMode) bool {
 
 // ReadableByAll has the result of IsReadableByAll for each of the service's files on a node, by path. It leaves out symbolic links.
 func (s Service) ReadableByAll() map[string]bool {
-	all, owners := map[string]bool{}, s.Owners()
+	all := map[string]bool{}
 	for _, f := range s.Files {
 		mode := f.Mode
-		if owner, hasOwner := owners[f.Path]; hasOwner {
+		if owner, hasOwner := s.Owners[f.Path]; hasOwner {
 			mode = mode.Type() | owner.Perm
 		}
 		if mode.Type() != fs.ModeSymlink {

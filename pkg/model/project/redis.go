@@ -214,7 +214,7 @@ func (s Service) textAt(name string) (text string, isMounted bool) {
 		if name != pathIn("/", cmp.Or(config.Target, config.Source)) {
 			continue
 		}
-		if content := field[struct{ Content string }](s.Resources.kinds["configs"], config.Source).Content; content != "" {
+		if content := field[struct{ Content string }](s.Resources["configs"], config.Source).Content; content != "" {
 			return content, true
 		}
 		sources = append(sources, path.Join("configs", config.Source))

@@ -19,8 +19,8 @@ func TestWhichFileRedisLoads(t *testing.T) {
 	serviceOf := func(image, definition string) Service {
 		var keys map[string]json.RawMessage
 		require.NoError(t, json.Unmarshal(fmt.Appendf(nil, "{%s}", definition), &keys), definition)
-		s := Service{Definition: NewDefinition(keys), Images: []Image{{Name: image}}, Files: files}
-		s.Resources.kinds = map[string]object{"configs": {"inline": json.RawMessage(`{"content":"appendonly yes"}`)}}
+		s := Service{Definition: Definition(keys), Images: []Image{{Name: image}}, Files: files}
+		s.Resources = map[string]object{"configs": {"inline": json.RawMessage(`{"content":"appendonly yes"}`)}}
 		return s
 	}
 	for _, c := range []struct{ image, definition, want string }{

@@ -9,6 +9,8 @@ import (
 	"path"
 	"slices"
 	"strings"
+
+	"github.com/corebox-os/corebox/pkg/model/codec"
 )
 
 // This file hands services back to Compose's library. What it renders decides Compose's config hashes, so any change to it
@@ -22,7 +24,7 @@ func Render(group, secretsDir, document string, services []Service, balanced []s
 	model := map[string]object{"services": {}, "networks": {}, "volumes": {}, "configs": {}, "secrets": {}}
 	// The first services belong to the newer revision, whose resources win.
 	for _, s := range slices.Backward(services) {
-		for kind, resources := range s.Resources.kinds {
+		for kind, resources := range s.Resources {
 			maps.Copy(model[kind], resources)
 		}
 		for key, name := range s.Secrets {
@@ -56,14 +58,17 @@ func asYAML(text []byte) []byte {
 
 // contents returns the contents of a service's files, secrets and configs.
 func (s Service) contents() []byte {
-	return slices.Concat(encode(s.Files), encode(s.Variables), encode(s.Secrets), encode(s.Resources.kinds["configs"]))
+	return slices.Concat(encode(s.Files), encode(s.Variables), encode(s.Secrets), encode(s.Resources["configs"]))
 }
 
 func (s Service) rendered(group, document string, all []Service, isBalanced bool) object {
-	d := maps.Clone(s.Definition.keys)
+	d := maps.Clone(s.Definition)
 	find := func(name string) int { return slices.IndexFunc(all, func(o Service) bool { return o.Name == name }) }
 	inputs := sha256.New()
 	inputs.Write(s.contents())
+	if settings := s.restarting(codec.Containers, nil); len(settings) > 0 {
+		inputs.Write(encode(settings))
+	}
 	if s.Once {
 		inputs.Write([]byte(document))
 	}
@@ -74,7 +79,8 @@ func (s Service) rendered(group, document string, all []Service, isBalanced bool
 		if at := find(name); at < 0 {
 			delete(dependencies, name)
 		} else if field[bool](dependencies[name], "restart") {
-			inputs.Write(slices.Concat(encode(all[at].Definition), all[at].contents()))
+			other := all[at]
+			inputs.Write(slices.Concat(encode(other.restarting(codec.Dependents, other.Definition)), other.contents()))
 		}
 	}
 	if dependencies != nil {
@@ -136,10 +142,10 @@ func (s Service) aliasedNetworks(group string, isBalanced bool) map[string]objec
 type Mapping = map[string]any
 
 // NetworkMappings returns the service's networks by their keys in the Compose file.
-func (s Service) NetworkMappings() map[string]Mapping { return mappings(s.Resources.kinds["networks"]) }
+func (s Service) NetworkMappings() map[string]Mapping { return mappings(s.Resources["networks"]) }
 
 // VolumeMappings returns the service's volumes by their keys in the Compose file.
-func (s Service) VolumeMappings() map[string]Mapping { return mappings(s.Resources.kinds["volumes"]) }
+func (s Service) VolumeMappings() map[string]Mapping { return mappings(s.Resources["volumes"]) }
 
 func mappings(resources object) map[string]Mapping {
 	all := map[string]Mapping{}

@@ -27,7 +27,7 @@ func (s Service) Environment() map[string]string {
 func (s Service) NamesHost(name string) bool {
 	host := regexp.MustCompile(`(?:[\s"=@]|//)` + regexp.QuoteMeta(name) + `(?::\d|[/";])`)
 	inFile := slices.ContainsFunc(s.Files, func(f File) bool { return len(f.Data) <= 64<<10 && host.Match(f.Data) })
-	return inFile || host.Match(s.Definition.keys["environment"]) || host.Match(s.Definition.keys["command"])
+	return inFile || host.Match(s.Definition["environment"]) || host.Match(s.Definition["command"])
 }
 
 // A Healthcheck is what a Compose file says of a service's health check. Without a Test, the image's check applies.
@@ -141,7 +141,7 @@ func (s Service) WithOtherImages(replace func(name string) (string, error)) (Ser
 	for _, list := range [][2]string{{"pre_start", "image"}, {"volumes", "source"}} {
 		key, imageKey := list[0], list[1]
 		var items []object
-		if json.Unmarshal(s.Definition.keys[key], &items) != nil { // it is absent
+		if json.Unmarshal(s.Definition[key], &items) != nil { // it is absent
 			continue
 		}
 		for _, item := range items {

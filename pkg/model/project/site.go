@@ -1,7 +1,6 @@
 package project
 
 import (
-	"encoding/json"
 	"errors"
 	"fmt"
 	"net/netip"
@@ -89,44 +88,14 @@ func PasswordInSecret(value []byte) (string, error) {
 	return password, CheckPassword(password)
 }
 
-// A sitePassword is a further key of each Route in a Definition. As bytes it is in base64, which Compose does not interpolate.
-type sitePassword struct {
-	Password []byte `json:"password,omitempty"`
-}
-
-// EncodeRoutes returns the value of RoutesKey. password is "" unless the project itself has one.
-func EncodeRoutes(routes []Route, password string) json.RawMessage {
-	var all []Route
-	for _, r := range routes {
-		r.Unknown = codec.Unknown(encode(sitePassword{[]byte(password)}))
-		all = append(all, r)
-	}
-	text, _ := json.Marshal(all) // no field can fail
-	return text
-}
-
-// Password returns the password of the service's sites, or "" if they have none or a secret has it.
-func (s Service) Password() string {
-	var all []sitePassword
-	if json.Unmarshal(s.Definition.keys[RoutesKey], &all) != nil || len(all) == 0 {
-		return ""
-	}
-	return string(all[0].Password)
-}
-
 // WithPasswordID gives the logins their ID. hash must have a secret key, or everybody could test guesses.
 func (s Service) WithPasswordID(hash func([]byte) string) Service {
-	routes, password := s.Routes(), s.Password()
-	if password == "" {
+	if len(s.Password) == 0 {
 		return s
 	}
-	for i := range routes {
-		routes[i].Login.ID = hash([]byte("password " + password))
+	s.Routes = slices.Clone(s.Routes)
+	for i := range s.Routes {
+		s.Routes[i].Login.ID = hash(append([]byte("password "), s.Password...))
 	}
-	return s.WithRoutes(routes, password)
-}
-
-// WithRoutes returns a service that has other Routes and another Password.
-func (s Service) WithRoutes(routes []Route, password string) Service {
-	return s.with(RoutesKey, EncodeRoutes(routes, password))
+	return s
 }

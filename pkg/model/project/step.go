@@ -4,12 +4,13 @@ import (
 	"crypto/sha256"
 	"encoding/json"
 	"fmt"
-	"maps"
 	"net/netip"
 	"path"
 	"regexp"
 	"slices"
 	"strings"
+
+	"github.com/corebox-os/corebox/pkg/model/codec"
 )
 
 // A Step is what a node's plan does to one service.
@@ -56,9 +57,6 @@ type Data struct {
 	Written  bool   `json:"written,omitempty"` // it has more than the project's own files
 }
 
-// summaryKey is the key of an outlined Definition that has its Summary.
-const summaryKey = "x-corebox-summary"
-
 // A Summary is what a plan needs of the keys that an Outline leaves out, because they may have hidden values.
 type Summary struct {
 	// Digest changes with whatever replaces the service's containers, except for its image.
@@ -72,21 +70,12 @@ type Summary struct {
 	Healthcheck  bool   `json:"healthcheck,omitempty"`
 }
 
-// settingKeys are our own keys of a Definition whose change replaces no container of the service. Such a change
-// still restarts the services that depend on it with "restart: true", unless the node's spec.Decode leaves the key out.
-func settingKeys() []string {
-	return []string{TasksKey, OwnersKey, stoppedKey, RoutesKey, AutoUpdateKey, EgressKey}
-}
-
 // Summary is the same for a service and for its outline.
-func (s Service) Summary() (summary Summary) {
-	if json.Unmarshal(s.Definition.keys[summaryKey], &summary) == nil {
-		return summary
+func (s Service) Summary() Summary {
+	if s.OutlineSummary != (Summary{}) {
+		return s.OutlineSummary
 	}
-	definition := maps.Clone(s.Definition.keys)
-	for _, key := range append(settingKeys(), "depends_on", "deploy", "image", "scale") {
-		delete(definition, key)
-	}
+	definition := s.restarting(codec.Containers, s.without("depends_on", "deploy", "image", "scale").Definition)
 	deploy := get[object](s, "deploy")
 	delete(deploy, "placement")
 	delete(deploy, "replicas")
@@ -95,14 +84,14 @@ func (s Service) Summary() (summary Summary) {
 		lock = started.Lock.Name
 	}
 	sum := sha256.New()
-	inputs := Service{Definition: Definition{definition}, Resources: s.Resources, Variables: s.Variables, Files: s.Sums(), Secrets: s.Secrets, Completes: s.Completes}
+	inputs := Service{Definition: definition, Resources: s.Resources, Variables: s.Variables, Files: s.Sums(), Secrets: s.Secrets, Completes: s.Completes}
 	_ = json.NewEncoder(sum).Encode([]any{inputs, deploy, lock}) // it was JSON before
 	settings := sha256.New()
 	for _, key := range []string{"working_dir", "user", "configs"} {
-		settings.Write(s.Definition.keys[key])
+		settings.Write(s.Definition[key])
 	}
-	_ = json.NewEncoder(settings).Encode([]any{inputs.Files, s.Resources.kinds["configs"]}) // it was JSON before
-	command := sha256.Sum256(slices.Concat(s.Definition.keys["entrypoint"], s.Definition.keys["command"]))
+	_ = json.NewEncoder(settings).Encode([]any{inputs.Files, s.Resources["configs"]}) // it was JSON before
+	command := sha256.Sum256(slices.Concat(s.Definition["entrypoint"], s.Definition["command"]))
 	return Summary{
 		Digest: fmt.Sprintf("%.16x", sum.Sum(nil)), Settings: fmt.Sprintf("%.16x", settings.Sum(nil)),
 		Command:      fmt.Sprintf("%.2x", command), // so short that it gives no password away
@@ -111,7 +100,7 @@ func (s Service) Summary() (summary Summary) {
 }
 
 func (s Service) namedTargets() string {
-	text := slices.Concat(s.Definition.keys["command"], s.Definition.keys["entrypoint"], s.Definition.keys["environment"])
+	text := slices.Concat(s.Definition["command"], s.Definition["entrypoint"], s.Definition["environment"])
 	var named []string
 	for _, m := range s.VolumeEntries() {
 		target := path.Clean(m.Target)

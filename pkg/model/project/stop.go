@@ -1,53 +1,38 @@
 package project
 
-import (
-	"encoding/json"
-	"maps"
-	"slices"
-)
-
-// A stopped service has no replicas, no lock and no schedule, which every release can run. It keeps
-// its node, its images and its volumes and, after release 0.6.0, its containers. stoppedKey is the key of its
-// Definition that has what it was before.
-const stoppedKey = "x-corebox-stopped"
-
-type beforeStop struct {
-	Keys map[string]json.RawMessage `json:"keys"` // the service's values for keysOfStop
-	Lock *Lock                      `json:"lock,omitempty"`
+// BeforeStop is what Stop has taken from a service. A stopped service has no replicas, no lock and no schedule.
+// It keeps its node, its images, its volumes and its containers.
+type BeforeStop struct {
+	Definition Definition `json:"keys,omitzero"` // has only scale and deploy
+	Lock       *Lock      `json:"lock,omitempty"`
+	Tasks      Tasks      `json:"tasks,omitzero"`
 }
 
-func keysOfStop() []string { return []string{"scale", "deploy", TasksKey} }
-
 // IsStopped reports whether the service is a result of Stop.
-func (s Service) IsStopped() bool { return s.has(stoppedKey) }
+func (s Service) IsStopped() bool { return s.BeforeStop != nil }
 
 // Stop returns a service that runs nothing. A migration has nothing to stop.
 func (s Service) Stop() Service {
 	if s.IsStopped() || s.Once {
 		return s
 	}
-	before := beforeStop{Keys: maps.Clone(s.Definition.keys), Lock: s.Lock}
-	maps.DeleteFunc(before.Keys, func(key string, _ json.RawMessage) bool { return !slices.Contains(keysOfStop(), key) })
-	s = s.WithScale(0)
-	s.Lock = nil
-	backup := s.DeclaredTasks().Backup
-	if backup != nil { // a restore needs its repository
-		backup.Schedule, backup.Zone = "", ""
+	numbers := Service{Definition: Definition{}}.keysFrom(s, "scale", "deploy").Definition
+	s.BeforeStop = &BeforeStop{Definition: numbers, Lock: s.Lock, Tasks: s.DeclaredTasks}
+	s.Lock, s.DeclaredTasks = nil, Tasks{}
+	if b := s.BeforeStop.Tasks.Backup; b != nil { // a restore needs its repository
+		s.DeclaredTasks.Backup = b.unscheduled()
 	}
-	s = s.WithTasks(Tasks{Backup: backup})
-	return s.with(stoppedKey, encode(before))
+	return s.WithScale(0)
 }
 
 // Start undoes Stop exactly.
 func (s Service) Start() Service {
-	var before beforeStop
-	if json.Unmarshal(s.Definition.keys[stoppedKey], &before) != nil { // it is not stopped
+	before := s.BeforeStop
+	if before == nil {
 		return s
 	}
-	s = s.without(append(keysOfStop(), stoppedKey)...)
-	s.Lock = before.Lock
-	maps.Copy(s.Definition.keys, before.Keys)
-	return s
+	s.Lock, s.DeclaredTasks, s.BeforeStop = before.Lock, before.Tasks, nil
+	return s.keysFrom(Service{Definition: before.Definition}, "scale", "deploy")
 }
 
 // WithScale returns a service with another number of containers on each of its nodes.

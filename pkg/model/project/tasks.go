@@ -6,11 +6,8 @@ import (
 	"time"
 
 	"github.com/corebox-os/corebox/pkg/base/cron"
+	"github.com/corebox-os/corebox/pkg/model/codec"
 )
-
-// TasksKey is the key of a Definition that has the service's Tasks. Release 0.4.0 refuses a field of
-// Service that it does not know, and Compose ignores a key that begins with x-.
-const TasksKey = "x-corebox"
 
 // ScheduledVerb is the helper's verb that a timer runs. It takes a group and a service.
 const ScheduledVerb = "scheduled"
@@ -28,6 +25,8 @@ type Tasks struct {
 	BackupOptions *BackupOptions `json:"backupOptions,omitempty"`
 	// NoBackupFirst says that the project has turned off the backups before a deploy that release 0.6.0 did not take.
 	NoBackupFirst bool `json:"noBackupFirst,omitempty"`
+
+	Unknown codec.Unknown `json:",embed"`
 }
 
 // A Job is a service that has no containers, except for a container at each time of its schedule.
@@ -35,6 +34,8 @@ type Job struct {
 	Schedule string `json:"schedule"`
 	Lock     string `json:"lock"` // whose holder has the timer
 	Timing
+
+	Unknown codec.Unknown `json:",embed"`
 }
 
 // A Timing has the settings of a schedule that release 0.5.0 ignores.
@@ -78,6 +79,8 @@ type Backup struct {
 	// PrefersHourly has the backups run every hour where that is cheap. Schedule is then daily, and holds for the rest.
 	// Release 0.7.0 ignores it. See runs.WhyDaily.
 	PrefersHourly bool `json:"prefersHourly,omitempty"`
+
+	Unknown codec.Unknown `json:",embed"`
 }
 
 // Values in a Backup.
@@ -97,19 +100,9 @@ func (b Backup) IsAtRest() bool { return len(b.Dump) == 0 && !b.Live && (b.Stops
 // When returns the schedule with its time zone, or "".
 func (b Backup) When() string { return cron.In(b.Schedule, b.Zone) }
 
-// WithBackup returns a copy of the service that has other settings.
-func (s Service) WithBackup(b Backup) Service {
-	tasks := s.DeclaredTasks()
-	tasks.Backup = &b
-	return s.WithTasks(tasks)
-}
-
-// WithTasks returns a copy of the service that has other DeclaredTasks.
-func (s Service) WithTasks(t Tasks) Service {
-	if t == (Tasks{}) {
-		return s.without(TasksKey)
-	}
-	return s.with(TasksKey, encode(t))
+func (b Backup) unscheduled() *Backup {
+	b.Schedule, b.Zone = "", ""
+	return &b
 }
 
 // Restic returns the image for the backups of a service that has some.
@@ -143,18 +136,17 @@ func (s Service) SavedData() []string {
 	return s.Data
 }
 
-// DeclaredTasks returns the zero value for most services.
-func (s Service) DeclaredTasks() Tasks { return get[Tasks](s, TasksKey) }
-
-// Tasks is DeclaredTasks with the backups that the service inherits.
+// Tasks is DeclaredTasks with the backups that the service inherits. The caller may set the fields of its Backup.
 func (s Service) Tasks() Tasks {
-	t := s.DeclaredTasks()
-	if t.Backup != nil || s.Inherited == nil {
-		return t
-	}
-	t.Backup = new(*s.Inherited)
-	if s.IsStopped() && !t.Backup.OutlastsStop {
-		t.Backup.Schedule, t.Backup.Zone = "", ""
+	t := s.DeclaredTasks
+	switch {
+	case t.Backup != nil:
+		t.Backup = new(*t.Backup)
+	case s.Inherited == nil:
+	case s.IsStopped() && !s.Inherited.OutlastsStop:
+		t.Backup = s.Inherited.unscheduled()
+	default:
+		t.Backup = new(*s.Inherited)
 	}
 	return t
 }
@@ -191,13 +183,12 @@ func (s Service) WithBackupOf(other Service) Service {
 	if !s.IsStopped() {
 		other = other.Start()
 	}
-	tasks, theirs := s.DeclaredTasks(), other.DeclaredTasks()
-	if tasks.Backup != nil {
+	theirs := other.DeclaredTasks
+	if s.DeclaredTasks.Backup != nil {
 		s.Images = s.Images[:len(s.Images)-1]
 	}
-	tasks.Backup, tasks.BackupOptions, tasks.NoBackupFirst = theirs.Backup, theirs.BackupOptions, theirs.NoBackupFirst
-	s = s.WithTasks(tasks)
-	s.Inherited = other.Inherited
+	theirs.Job = s.DeclaredTasks.Job
+	s.DeclaredTasks, s.Inherited = theirs, other.Inherited
 	if theirs.Backup == nil {
 		return s
 	}
@@ -208,7 +199,7 @@ func (s Service) WithBackupOf(other Service) Service {
 
 // OnlyRepository returns a copy of a service that has backups, with only what restic needs to reach its repository.
 func (s Service) OnlyRepository() Service {
-	s = s.WithBackup(*s.Tasks().Backup)
+	s.DeclaredTasks.Backup = s.Tasks().Backup
 	s.Files, s.Archive, s.Secrets, s.Images = nil, nil, nil, []Image{s.Restic()}
 	if s.Tasks().Backup.IsInherited {
 		s.Images, s.RegistryAuth = nil, ""

@@ -6,19 +6,8 @@ import (
 	"strings"
 )
 
-// AutoUpdateKey is the key of a Definition that has the schedule on which the service follows its image's tag.
-const AutoUpdateKey = "x-corebox-auto-update"
-
 // AutoUpdateAuthor is the author of the revisions that follow a tag.
 const AutoUpdateAuthor = "auto-update"
-
-// AutoUpdate returns "" for most services.
-func (s Service) AutoUpdate() string { return get[string](s, AutoUpdateKey) }
-
-// WithAutoUpdate returns a service that follows its image's tag on a schedule.
-func (s Service) WithAutoUpdate(schedule string) Service {
-	return s.with(AutoUpdateKey, encode(schedule))
-}
 
 // Tag returns the name of the service's image, or "" unless a registry can give that name another content.
 func (s Service) Tag() string {
@@ -42,7 +31,7 @@ func (s Service) WhyNewImageIsIrreversible(group string, all []Service) string {
 	for range all { // no chain is longer
 		for _, other := range all {
 			if _, isNeeded := dependencies[other.Name]; isNeeded {
-				_ = json.Unmarshal(other.Definition.keys["depends_on"], &dependencies) // which adds to them, if it has some
+				_ = json.Unmarshal(other.Definition["depends_on"], &dependencies) // which adds to them, if it has some
 			}
 		}
 	}

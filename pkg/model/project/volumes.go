@@ -30,12 +30,12 @@ func (r Resource) IsInMemory() bool { return r.Options["type"] == "tmpfs" }
 
 // Volume returns a volume by its key in the Compose file.
 func (s Service) Volume(key string) Resource {
-	return field[Resource](s.Resources.kinds["volumes"], key)
+	return field[Resource](s.Resources["volumes"], key)
 }
 
 // Volumes returns the volumes in the service's Resources, sorted by key.
 func (s Service) Volumes() (all []Resource) {
-	for _, key := range slices.Sorted(maps.Keys(s.Resources.kinds["volumes"])) {
+	for _, key := range slices.Sorted(maps.Keys(s.Resources["volumes"])) {
 		all = append(all, s.Volume(key))
 	}
 	return all
@@ -43,7 +43,7 @@ func (s Service) Volumes() (all []Resource) {
 
 // VolumeNames fails for a volume that it cannot read, so that a guard misses none.
 func (s Service) VolumeNames() (names []string, err error) {
-	for key, text := range s.Resources.kinds["volumes"] {
+	for key, text := range s.Resources["volumes"] {
 		var v struct{ Name string }
 		if err := json.Unmarshal(text, &v); err != nil {
 			return nil, fmt.Errorf("cannot read the definition of volume %s: %w", key, err)
@@ -56,11 +56,11 @@ func (s Service) VolumeNames() (names []string, err error) {
 // WithVolume adds a volume to the service's Resources, unless they have its key.
 func (s Service) WithVolume(key string, volume Resource) Service {
 	volumes := object{key: encode(volume)}
-	maps.Copy(volumes, s.Resources.kinds["volumes"])
+	maps.Copy(volumes, s.Resources["volumes"])
 	kinds := map[string]object{}
-	maps.Copy(kinds, s.Resources.kinds)
+	maps.Copy(kinds, s.Resources)
 	kinds["volumes"] = volumes
-	s.Resources.kinds = kinds
+	s.Resources = kinds
 	return s
 }
 

@@ -15,7 +15,7 @@ import (
 )
 
 func publishing(ports string) project.Service {
-	return project.Service{Name: "web", Definition: project.NewDefinition(map[string]json.RawMessage{"ports": []byte("[" + ports + "]")})}
+	return project.Service{Name: "web", Definition: project.Definition{"ports": []byte("[" + ports + "]")}}
 }
 
 // assign does to the firewall what a group's trial does.

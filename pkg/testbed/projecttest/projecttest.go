@@ -1,46 +1,54 @@
-// Package projecttest lets tests read and write the JSON of a service, which package project hides from other code.
+// Package projecttest builds services for tests. Its functions panic if a test has written invalid JSON.
 package projecttest
 
 import (
 	"encoding/json"
 	"maps"
+	"strings"
 
 	"github.com/corebox-os/corebox/pkg/model/project"
 )
 
-// Keys returns a copy of the keys of a service's Definition.
-func Keys(s project.Service) map[string]json.RawMessage {
-	return contents[json.RawMessage](s.Definition)
-}
-
-// Set gives a key of a service's Definition a value, which is JSON.
+// Set gives a value to a key of the service's stored definition, which has its settings too. The value is JSON.
 func Set(s *project.Service, key string, value []byte) {
-	keys := Keys(*s)
-	keys[key] = value
-	s.Definition = project.NewDefinition(keys)
+	definition := project.Definition{}
+	maps.Copy(definition, s.Definition)
+	definition[key] = value
+	s.Definition = definition
+	if !strings.HasPrefix(key, "x-corebox") {
+		return
+	}
+	settings := s.Stored()
+	settings[key] = value
+	delete(definition, key)
+	text, err := json.Marshal(project.Service{Definition: settings})
+	if err != nil {
+		panic(err)
+	}
+	var read project.Service
+	if err := json.Unmarshal(text, &read); err != nil {
+		panic(err)
+	}
+	s.Settings = read.Settings
 }
 
 // SetVolume gives a service's Resources a volume, whose definition is JSON.
 func SetVolume(s *project.Service, key string, definition []byte) {
-	kinds := contents[map[string]json.RawMessage](s.Resources)
-	volumes := map[string]json.RawMessage{}
-	maps.Copy(volumes, kinds["volumes"])
-	volumes[key] = definition
-	kinds["volumes"] = volumes
-	s.Resources = project.NewResources(kinds)
+	kinds, volumes := project.Resources{}, map[string]json.RawMessage{}
+	maps.Copy(kinds, s.Resources)
+	maps.Copy(volumes, s.Resources["volumes"])
+	volumes[key], kinds["volumes"] = definition, volumes
+	s.Resources = kinds
 }
 
-// contents never returns nil. It panics if a test has written invalid JSON.
-func contents[T any](from json.Marshaler) (all map[string]T) {
-	text, err := from.MarshalJSON()
-	if err != nil {
-		panic(err)
-	}
-	if err := json.Unmarshal(text, &all); err != nil {
-		panic(err)
-	}
-	if all == nil {
-		return map[string]T{}
-	}
-	return all
+// WithBackup returns the service with backups of its own.
+func WithBackup(s project.Service, b project.Backup) project.Service {
+	s.DeclaredTasks.Backup = &b
+	return s
+}
+
+// WithBackupOptions returns the service with options for the cluster's backups.
+func WithBackupOptions(s project.Service, o project.BackupOptions) project.Service {
+	s.DeclaredTasks.BackupOptions = &o
+	return s
 }

@@ -36,7 +36,7 @@ func (n Node) sites(containers []containerState) (all []site) {
 			own := slices.DeleteFunc(slices.Clone(containers), func(c containerState) bool {
 				return !c.startsWithGroup() || c.labels[project.GroupLabel] != l.Group || c.labels[condition.ServiceLabel] != assigned.Name
 			})
-			for _, route := range s.Routes() {
+			for _, route := range s.Routes {
 				if !route.IsUnchecked && !s.IsStopped() && len(own) > 0 {
 					all = append(all, site{route, own})
 				}

@@ -53,7 +53,7 @@ func newShop(t *testing.T) *shop {
 func (s *shop) assign() {
 	routes, err := json.Marshal(append([]project.Route{s.route}, s.others...))
 	require.NoError(s.t, err)
-	part, err := json.Marshal(project.Service{Name: "web", Definition: project.NewDefinition(map[string]json.RawMessage{project.RoutesKey: routes})})
+	part, err := json.Marshal(project.Service{Name: "web", Definition: project.Definition{"x-corebox-https": routes}})
 	require.NoError(s.t, err)
 	s.write(path.Join(project.DataDir, "shop/parts/1"), string(project.Pack(part)))
 	s.write(project.AssignmentPath("shop"), `{"services": [{"name": "web", "part": "1"}]}`)

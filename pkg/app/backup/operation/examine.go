@@ -45,7 +45,7 @@ func (o *Operation) Examine(ctx context.Context, names []string, mustAnswer bool
 
 // findSilentSite returns the problem of the first site that a container does not answer for, or "". It needs no certificate.
 func (o *Operation) findSilentSite(ctx context.Context, s project.Service, containers state.Containers) string {
-	for _, route := range s.Routes() {
+	for _, route := range s.Routes {
 		for _, c := range containers.Active() {
 			if route.IsUnchecked {
 				continue

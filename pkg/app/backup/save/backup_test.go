@@ -4,7 +4,6 @@ import (
 	"bufio"
 	"bytes"
 	"context"
-	"encoding/json"
 	"errors"
 	"net"
 	"path/filepath"
@@ -24,6 +23,7 @@ import (
 	"github.com/corebox-os/corebox/pkg/app/runs"
 	"github.com/corebox-os/corebox/pkg/model/project"
 	"github.com/corebox-os/corebox/pkg/testbed/fsynctest"
+	"github.com/corebox-os/corebox/pkg/testbed/projecttest"
 )
 
 // A dumper is an engine whose one exec writes some output, and then has a result.
@@ -74,8 +74,8 @@ func TestOnlyAWholeDumpIsSaved(t *testing.T) {
 }
 
 func TestASnapshotOpensNoOtherRepository(t *testing.T) {
-	s := project.Service{Definition: project.NewDefinition(map[string]json.RawMessage{"command": spec.Encode("of-the-service")}), Hidden: []string{"canary", "of-the-service"}}
-	s = withoutRepository(s.WithBackup(project.Backup{Repository: "rest:canary", Environment: map[string]string{"KEY": "canary"}, Dump: []string{"dump"}}))
+	s := project.Service{Definition: project.Definition{"command": spec.Encode("of-the-service")}, Hidden: []string{"canary", "of-the-service"}}
+	s = withoutRepository(projecttest.WithBackup(s, project.Backup{Repository: "rest:canary", Environment: map[string]string{"KEY": "canary"}, Dump: []string{"dump"}}))
 	require.NotContains(t, string(spec.Encode(s)), "canary")
 	require.Equal(t, []string{"of-the-service"}, s.Hidden)
 	require.Equal(t, []string{"dump"}, s.Tasks().Backup.Dump)

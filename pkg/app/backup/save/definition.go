@@ -39,7 +39,7 @@ func (b *backup) recordDefinition(ctx context.Context, facts *state.Facts) error
 			if own.Inherited == nil {
 				s = own
 			} else if len(b.repo.Settings.Dump) > 0 { // which a deploy may have corrected for this backup
-				s = s.WithBackupOptions(project.BackupOptions{Dump: b.repo.Settings.Dump, Restore: b.repo.Settings.Restore})
+				s.DeclaredTasks.BackupOptions = &project.BackupOptions{Dump: b.repo.Settings.Dump, Restore: b.repo.Settings.Restore}
 			}
 		}
 		recorder.Add(withoutRepository(s))
@@ -76,7 +76,7 @@ func withoutRepository(s project.Service) project.Service {
 	if b == nil {
 		return s
 	}
-	s = s.WithBackup(project.Backup{Dump: b.Dump, Restore: b.Restore})
+	s.DeclaredTasks.Backup = &project.Backup{Dump: b.Dump, Restore: b.Restore}
 	hidden := s.Hidden
 	s.Hidden = nil
 	rest := string(spec.Encode(s))

@@ -12,16 +12,17 @@ import (
 	"github.com/corebox-os/corebox/pkg/app/backup/internal/backuptest"
 	"github.com/corebox-os/corebox/pkg/app/backup/transfer"
 	"github.com/corebox-os/corebox/pkg/model/project"
+	"github.com/corebox-os/corebox/pkg/testbed/projecttest"
 )
 
 func TestOnlyTheDefaultKeepsTheLast48Hours(t *testing.T) {
 	tagsOf := func(stored string, own map[string]int) string {
 		var setting project.ClusterBackup
 		require.NoError(t, json.Unmarshal([]byte(`{"keep": `+stored+`}`), &setting))
-		db := project.Service{Name: "db", Data: []string{"/srv/db"}, Definition: project.NewDefinition(map[string]json.RawMessage{
+		db := project.Service{Name: "db", Data: []string{"/srv/db"}, Definition: project.Definition{
 			"volumes": json.RawMessage(`[{"type": "bind", "source": "/srv/db", "target": "/data"}]`),
-		})}
-		inherited := project.Inherit("shop", []project.Service{db.WithBackupOptions(project.BackupOptions{Keep: own})}, &setting)[0].Inherited
+		}}
+		inherited := project.Inherit("shop", []project.Service{projecttest.WithBackupOptions(db, project.BackupOptions{Keep: own})}, &setting)[0].Inherited
 
 		return strings.Join(backupset.KeepTags(inherited.Keep, inherited.KeepWithin), " ")
 	}

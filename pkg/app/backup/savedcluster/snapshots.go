@@ -37,7 +37,7 @@ func Repository(setting project.ClusterBackup) project.Backup {
 // Services returns the Services of a transfer.Request about that repository. Only a replica may get them.
 func Services(setting project.ClusterBackup) []project.Service {
 	b := Repository(setting)
-	return []project.Service{project.Service{Name: Tag, Hidden: b.Secrets()}.WithBackup(b)}
+	return []project.Service{{Name: Tag, Hidden: b.Secrets(), DeclaredTasks: project.Tasks{Backup: &b}}}
 }
 
 // Owner returns the owner of the snapshots of a cluster.

@@ -99,7 +99,7 @@ func (t *Task) Repository(ctx context.Context, o *operation.Operation, request t
 	if s.Inherited != nil {
 		s.Inherited = &settings
 	} else if isNew {
-		s = s.WithBackup(settings)
+		s.DeclaredTasks.Backup = new(settings)
 	}
 	r.Settings, r.Service = &settings, s
 	if err := t.getImages(ctx, s); err != nil {

@@ -147,7 +147,7 @@ func TestASnapshotsOwnCodeRunsOnlyIfItIsTrusted(t *testing.T) {
 			return s
 		},
 		"restore command": func(s project.Service) project.Service {
-			return s.WithBackup(project.Backup{Dump: []string{"dump"}, Restore: []string{"forged"}})
+			return projecttest.WithBackup(s, project.Backup{Dump: []string{"dump"}, Restore: []string{"forged"}})
 		},
 	} {
 		t.Run(name, func(t *testing.T) {

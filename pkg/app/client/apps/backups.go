@@ -344,7 +344,7 @@ func nodesWithInheritedData(data []SavedData) map[string][]string {
 
 // requestToOpen has a node open a repository, and create it if it is missing.
 func requestToOpen(b project.Backup) transfer.Request {
-	service := project.Service{Name: "backups", Hidden: b.Secrets()}.WithBackup(b)
+	service := project.Service{Name: "backups", Hidden: b.Secrets(), DeclaredTasks: project.Tasks{Backup: &b}}
 	return transfer.Request{Verb: transfer.Open, Services: []project.Service{service}}
 }
 

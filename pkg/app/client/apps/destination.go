@@ -135,15 +135,16 @@ func (r *SavedCluster) repositories(given project.ClusterBackup) map[string]proj
 		}
 		services, _ := g.Services() // the plan reports that
 		for _, s := range services {
-			own := s.Start().DeclaredTasks().Backup
-			if own == nil {
+			declared := s.Start().DeclaredTasks.Backup
+			if declared == nil {
 				continue
 			}
+			own := *declared
 			own.Image = given.Image
 			if image := s.Restic(); len(image.Blobs) == 0 && s.RegistryAuth == "" { // no cluster can supply another image yet
 				own.Image = &image
 			}
-			all[name+"/"+s.Name] = *own
+			all[name+"/"+s.Name] = own
 		}
 	}
 	return all

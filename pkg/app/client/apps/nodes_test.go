@@ -21,6 +21,7 @@ import (
 	"github.com/corebox-os/corebox/pkg/app/store/records"
 	"github.com/corebox-os/corebox/pkg/cluster/registry"
 	"github.com/corebox-os/corebox/pkg/model/project"
+	"github.com/corebox-os/corebox/pkg/testbed/projecttest"
 )
 
 // This file is the model of a node. It does what it is told, with few guards, and notes the effects for the oracle.
@@ -512,7 +513,7 @@ func (s *session) backUp(ctx context.Context, db container, b transfer.Backup) (
 	for _, name := range slices.Sorted(maps.Keys(s.groups[s.group].services)) {
 		recorded := s.groups[s.group].services[name].Service
 		if name == "db" && !isInherited {
-			recorded = recorded.WithBackup(project.Backup{}) // a snapshot does not name its repository
+			recorded = projecttest.WithBackup(recorded, project.Backup{}) // a snapshot does not name its repository
 		}
 		made.definition.Services = append(made.definition.Services, recorded)
 	}

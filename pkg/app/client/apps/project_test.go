@@ -113,16 +113,18 @@ func load() error {
 		add(f.web(request.Group), "db", "migrate")
 	}
 	for i, s := range loaded.Services {
-		loaded.Services[i] = s.WithAutoUpdate("* * * * *")
+		s.AutoUpdate = "* * * * *"
+		loaded.Services[i] = s
 	}
 	job := service("cron", "1")
-	projecttest.Set(&job, project.TasksKey, encode(project.Tasks{Job: &project.Job{Schedule: "@daily", Lock: request.Group + "-cron"}}))
+	projecttest.Set(&job, "x-corebox", encode(project.Tasks{Job: &project.Job{Schedule: "@daily", Lock: request.Group + "-cron"}}))
 	if f.NetworkMode != "" {
 		projecttest.Set(&job, "network_mode", encode(f.NetworkMode))
 	}
 	add(job)
 	for at, s := range loaded.Services {
-		loaded.Services[at] = s.WithEgressSettings(project.EgressSettings{Unconfined: f.IsOpened})
+		s.EgressSettings = project.EgressSettings{Unconfined: f.IsOpened}
+		loaded.Services[at] = s
 	}
 	for at, s := range loaded.Services {
 		if f.HasUploads && (s.Name == "web" || s.Name == "cron") {
@@ -152,7 +154,7 @@ func loadDestination(text []byte) (err error) {
 	}
 	s := service("backups", "1")
 	s.Images = append(s.Images, image("restic", "1"))
-	return json.NewEncoder(os.Stdout).Encode(project.Loaded{Services: []project.Service{s.WithBackup(backup)}})
+	return json.NewEncoder(os.Stdout).Encode(project.Loaded{Services: []project.Service{projecttest.WithBackup(s, backup)}})
 }
 
 func image(name, digest string) project.Image {
@@ -161,7 +163,7 @@ func image(name, digest string) project.Image {
 
 func service(name, digest string) project.Service {
 	pinned := image(name, digest)
-	return project.Service{Name: name, Images: []project.Image{pinned}, Definition: project.NewDefinition(map[string]json.RawMessage{"image": encode(pinned.Pinned)})}
+	return project.Service{Name: name, Images: []project.Image{pinned}, Definition: project.Definition{"image": encode(pinned.Pinned)}}
 }
 
 func volumeName(group, volume string) string { return "the volume " + group + "_" + volume }
@@ -169,7 +171,7 @@ func volumeName(group, volume string) string { return "the volume " + group + "_
 // withVolume mounts the first at /data, and any other below that.
 func withVolume(s project.Service, group string, volumes ...string) project.Service {
 	var mounts []map[string]string
-	s.Data, s.Resources = nil, project.NewResources(map[string]map[string]json.RawMessage{"volumes": {}})
+	s.Data, s.Resources = nil, project.Resources{"volumes": {}}
 	for i, volume := range volumes {
 		s.Data = append(s.Data, volumeName(group, volume))
 		mounts = append(mounts, map[string]string{"type": "volume", "source": volume, "target": strings.Repeat("/data", i+1)})
@@ -188,7 +190,7 @@ func (f file) db(group string) project.Service {
 		return s
 	}
 	s.Images = append(s.Images, image("restic", "1"))
-	return s.WithBackup(project.Backup{Schedule: "@daily", Repository: f.Repository})
+	return projecttest.WithBackup(s, project.Backup{Schedule: "@daily", Repository: f.Repository})
 }
 
 func (f file) web(group string) project.Service {
@@ -202,7 +204,7 @@ func (f file) web(group string) project.Service {
 		projecttest.Set(&s, "ports", encode([]project.Port{{Target: 80, Published: f.Port, Protocol: "tcp"}}))
 	}
 	if f.Domain != "" {
-		projecttest.Set(&s, project.RoutesKey, encode([]project.Route{{Host: f.Domain, Service: "web", Port: 80, Upstream: group + "-web", Container: group + "-web"}}))
+		projecttest.Set(&s, "x-corebox-https", encode([]project.Route{{Host: f.Domain, Service: "web", Port: 80, Upstream: group + "-web", Container: group + "-web"}}))
 	}
 	return s
 }
@@ -225,7 +227,7 @@ func decode(s project.Service) definition {
 			Backup struct{ Repository, Schedule string }
 		} `json:"x-corebox"`
 	}
-	if err := json.Unmarshal(encode(s.Definition), &keys); err != nil {
+	if err := json.Unmarshal(encode(s), &struct{ Definition any }{&keys}); err != nil {
 		panic(err)
 	}
 	d := definition{

@@ -123,7 +123,7 @@ func (c *Client) readGroups(ctx context.Context, f *succession.Facts) error {
 			one := succession.Service{Placement: revision.Services[i], Nodes: s.Nodes, Member: s.Member(name), HasPublicPorts: len(s.URLs) > 0}
 			one.HasData, one.IsPerNode, one.IsStopped = len(s.Data) > 0, s.PerNode, s.IsStopped()
 			one.OnlyReads = one.HasData && len(s.WrittenData()) == 0
-			if b := s.DeclaredTasks().Backup; b != nil && b.IsInDirectory() {
+			if b := s.DeclaredTasks.Backup; b != nil && b.IsInDirectory() {
 				one.BackupDirectory = project.Redact(b.Repository, s.Hidden)
 			}
 			g.Services = append(g.Services, one)

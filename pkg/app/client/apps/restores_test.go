@@ -227,7 +227,7 @@ func TestADumpIsLoadedWithTheCommandThatItsFileGaveForTheClustersBackups(t *test
 	db := &c.snapshots[0].definition.Services[1]
 	*db = firstFile().db("shop")
 	db.Images = db.Images[:1]
-	projecttest.Set(db, project.TasksKey, encode(project.Tasks{BackupOptions: &project.BackupOptions{Dump: []string{"dump"}, Restore: []string{"load"}}}))
+	projecttest.Set(db, "x-corebox", encode(project.Tasks{BackupOptions: &project.BackupOptions{Dump: []string{"dump"}, Restore: []string{"load"}}}))
 	restore := restoreOf("")
 	c.fail(restore, "a restore command for service db that the cluster does not know")
 	restore.Restore.TrustsSnapshot = true

@@ -13,6 +13,7 @@ import (
 	"github.com/corebox-os/corebox/pkg/app/store/judge"
 	"github.com/corebox-os/corebox/pkg/model/advice"
 	"github.com/corebox-os/corebox/pkg/model/project"
+	"github.com/corebox-os/corebox/pkg/testbed/projecttest"
 )
 
 func TestABackupIsNotOverstated(t *testing.T) {
@@ -22,7 +23,7 @@ func TestABackupIsNotOverstated(t *testing.T) {
 	var a Application
 	backsUpTo := func(repository string) {
 		db := project.Service{Name: "db", Data: []string{"uploads", "cache", "the volume at /data of db"}}
-		db = db.WithBackup(project.Backup{Repository: repository, Schedule: "daily", Dump: []string{"dump"}})
+		db = projecttest.WithBackup(db, project.Backup{Repository: repository, Schedule: "daily", Dump: []string{"dump"}})
 		a = Application{Services: []Service{{Name: "db", State: judge.Stopped, saved: catalog.ReportOf(db, record)}}}
 	}
 	of := func(name string, dataNames ...string) string {
@@ -47,7 +48,7 @@ func TestABackupIsNotOverstated(t *testing.T) {
 
 func TestATrialVouchesOnlyForItsOwnSnapshot(t *testing.T) {
 	at := time.Unix(1e9, 0)
-	db := project.Service{Name: "db", Data: []string{"rows"}}.WithBackup(project.Backup{Repository: "/srv"})
+	db := projecttest.WithBackup(project.Service{Name: "db", Data: []string{"rows"}}, project.Backup{Repository: "/srv"})
 	const earlier = ", not proved; the last trial was of an earlier snapshot, on 2001-09-09 01:46 UTC"
 	for sinceTrial, want := range map[time.Duration]string{
 		-time.Hour:  "2001-09-09 01:46 UTC, restored on trial",

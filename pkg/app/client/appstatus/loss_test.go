@@ -11,6 +11,7 @@ import (
 	"github.com/corebox-os/corebox/pkg/app/runs"
 	"github.com/corebox-os/corebox/pkg/app/store/judge"
 	"github.com/corebox-os/corebox/pkg/model/project"
+	"github.com/corebox-os/corebox/pkg/testbed/projecttest"
 )
 
 func TestTheWorstLoss(t *testing.T) {
@@ -38,12 +39,12 @@ func TestTheWorstLoss(t *testing.T) {
 		"all of rows, which no backup has":                                                  {schedule: "hourly", data: []Data{rows}},
 		"1h of writes" + saved + "; it may be more, because a node has not listed its data": {schedule: "hourly", record: good, lacksNodes: true},
 	} {
-		db := project.Service{Name: "db", Data: []string{"rows"}}.WithBackup(project.Backup{Repository: "s3:all", Schedule: c.schedule})
+		db := projecttest.WithBackup(project.Service{Name: "db", Data: []string{"rows"}}, project.Backup{Repository: "s3:all", Schedule: c.schedule})
 		a := Application{Services: []Service{{Name: "db", saved: catalog.ReportOf(db, c.record)}}, Data: c.data}
 		require.Equal(t, "worst loss: "+want, strings.Join(a.worstLoss(at.Add(c.age), c.lacksNodes).Lines(), "\n"))
 	}
 
-	db := project.Service{Name: "db", Data: []string{"rows"}}.WithBackup(project.Backup{Repository: "s3:all", Schedule: "hourly"})
+	db := projecttest.WithBackup(project.Service{Name: "db", Data: []string{"rows"}}, project.Backup{Repository: "s3:all", Schedule: "hourly"})
 	ended := []Instance{{Vitals: &project.Vitals{Finished: at.Add(2 * time.Hour)}}}
 	a := Application{Services: []Service{{Name: "db", State: judge.Stopped, Instances: ended, saved: catalog.ReportOf(db, good)}}, Data: []Data{rows}}
 	require.EqualValues(t, 2*3600, a.worstLoss(at.Add(9*time.Hour), false).Seconds, "a stopped service writes nothing")

@@ -29,12 +29,14 @@ func (c *Catalog) checkRelease(node string) error {
 	return nil
 }
 
-// checkAbilities refuses what a node of a service cannot do, because it is down or lacks an address.
+// checkAbilities refuses what a node of a service cannot do, because it is down, lacks an address, or lacks an ability.
 func (c *Catalog) checkAbilities(d Draft, pl placement.Request) error {
 	for i, s := range pl.Services {
 		for _, n := range pl.NodesOf(i) {
-			_, isUp := c.Live[n.Name]
-			switch {
+			can, isUp := c.Live[n.Name]
+			switch ignored := s.IgnoredAt(can.Compose); {
+			case isUp && ignored != "":
+				return fmt.Errorf("service %s has %s, which the release on %s would ignore; upgrade that node first", s.Name, ignored, n.Name)
 			case d.Consents.Adopt != "" && !isUp && len(s.Data) > 0:
 				return fmt.Errorf("service %s cannot adopt data on %s, which is down; wait for that node", s.Name, n.Name)
 			case s.HasPrivatePorts() && len(pl.Nodes) > 1 && !n.Address.Is4() && !n.SecondAddress.Is4():

@@ -45,8 +45,8 @@ func (c *Catalog) WithAccess(ctx context.Context, group string, services []proje
 			return nil, err
 		}
 		access := setting.For(group)
-		s.Hidden = slices.Concat(s.Hidden, access.Secrets())
-		services[i] = s.WithBackup(b.WithAccess(access))
+		services[i].Hidden = slices.Concat(s.Hidden, access.Secrets())
+		services[i].DeclaredTasks.Backup = new(b.WithAccess(access))
 	}
 	return services, nil
 }

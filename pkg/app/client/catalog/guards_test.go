@@ -1,7 +1,6 @@
 package catalog
 
 import (
-	"encoding/json"
 	"fmt"
 	"testing"
 
@@ -86,7 +85,7 @@ func TestAServiceLeavesNoFileOnANodeThatCannotBeAsked(t *testing.T) {
 		f.put(layout.Nodes+"n1", `{"name":"n1","labels":{"site":"a"}}`)
 		f.put(layout.Nodes+"n2", `{"name":"n2","labels":{"site":"b"}}`)
 		mounts := fmt.Appendf(nil, `[{"type":"bind","source":"./files/project/app.ini","read_only":%t}]`, readOnly)
-		require.NoError(t, f.setProject(project.Service{Name: "web", Definition: project.NewDefinition(map[string]json.RawMessage{"volumes": mounts})}))
+		require.NoError(t, f.setProject(project.Service{Name: "web", Definition: project.Definition{"volumes": mounts}}))
 		c := f.open()
 		before := c.InEffect("shop")
 		text, err := c.Document(t.Context(), "shop", before)

@@ -41,7 +41,7 @@ var proxyProject string
 
 func routesOf(services []project.Service) (routes []project.Route) {
 	for _, s := range services {
-		for _, route := range s.Routes() {
+		for _, route := range s.Routes {
 			route.IsUnchecked = route.IsUnchecked || s.Scale() == 0 // nobody is meant to answer
 			routes = append(routes, route)
 		}

@@ -88,14 +88,14 @@ func (c *Catalog) passwordWrites(ctx context.Context, d Draft, all, kept []rollo
 	if err != nil {
 		return nil, err
 	}
-	passwords := map[string]string{} // a transaction may write a key only once
+	passwords := map[string][]byte{} // a transaction may write a key only once
 	for _, s := range services {
-		if password := s.Password(); password != "" {
-			passwords[s.Routes()[0].Login.ID] = password
+		if len(s.Password) > 0 {
+			passwords[s.Routes[0].Login.ID] = s.Password
 		}
 	}
 	for id, password := range passwords {
-		hash, err := bcrypt.GenerateFromPassword([]byte(password), bcrypt.DefaultCost)
+		hash, err := bcrypt.GenerateFromPassword(password, bcrypt.DefaultCost)
 		if err != nil {
 			return nil, fmt.Errorf("cannot hash the password of a site: %w", err)
 		}

@@ -1,7 +1,6 @@
 package catalog
 
 import (
-	"encoding/json"
 	"fmt"
 	"testing"
 
@@ -19,7 +18,7 @@ import (
 
 func siteWith(settings project.SiteSettings, password string) project.Service {
 	routes := []project.Route{{Host: "shop.test", Service: "web", SiteSettings: settings}}
-	return project.Service{Name: "web", Definition: project.NewDefinition(map[string]json.RawMessage{project.RoutesKey: project.EncodeRoutes(routes, password)})}
+	return project.Service{Name: "web", Routes: routes, Password: []byte(password)}
 }
 
 func (f *fleet) addProxyNode(name string, ability int) {
@@ -68,7 +67,7 @@ func TestNoProxyIgnoresASetting(t *testing.T) {
 	inEffect := func(group string, r rollout.Revision) {
 		c.Groups[group], c.Rollouts[group] = rollout.Group{Revisions: []rollout.Revision{r}}, rollout.Rollout{Target: r, Stable: r, Phase: rollout.Done}
 	}
-	site := rollout.Revision{Number: 1, Digest: "a", Routes: siteWith(project.SiteSettings{Login: project.SiteLogin{User: "team"}}, "a").Routes()}
+	site := rollout.Revision{Number: 1, Digest: "a", Routes: siteWith(project.SiteSettings{Login: project.SiteLogin{User: "team"}}, "a").Routes}
 	const node, want = "down", "the proxy on down is down"
 	inEffect("shop", rollout.Revision{})
 	inEffect(project.ProxyGroup, on(node))

@@ -20,7 +20,7 @@ func TestRoutesByPathNeedTheirDomain(t *testing.T) {
 func TestAPathBesideAPasswordHasNotLostOne(t *testing.T) {
 	api := siteWith(project.SiteSettings{Prefix: "/api"}, "")
 	routes := routesOf([]project.Service{siteWith(project.SiteSettings{Login: project.SiteLogin{User: "team"}}, "a"), api})
-	group := rollout.Group{Revisions: []rollout.Revision{{Number: 1, Routes: routes}, {Number: 2, Routes: routes}, {Number: 3, Routes: api.Routes()}}}
+	group := rollout.Group{Revisions: []rollout.Revision{{Number: 1, Routes: routes}, {Number: 2, Routes: routes}, {Number: 3, Routes: api.Routes}}}
 	kept := records.KeepLocks(group)
 	require.Equal(t, routes, kept.Revisions[1].Routes)
 	require.True(t, kept.Revisions[2].Routes[0].IsLocked(), "no client has marked the loss")

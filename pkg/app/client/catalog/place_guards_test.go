@@ -62,7 +62,7 @@ func TestAnEarlierImageIsNoMovedTag(t *testing.T) {
 
 func TestAPrivatePortOfAnotherGroupGetsADetour(t *testing.T) {
 	ports := fmt.Appendf(nil, `[{"host_ip":%q,"target":80,"published":"80","protocol":"tcp"}]`, privateport.Address())
-	web := project.Service{Name: "web", Claims: []string{project.PrivateClaim(80, "tcp")}, Definition: project.NewDefinition(map[string]json.RawMessage{"ports": ports})}
+	web := project.Service{Name: "web", Claims: []string{project.PrivateClaim(80, "tcp")}, Definition: project.Definition{"ports": ports}}
 	c, d := draftAfter(t, web, "blog", web)
 	d, err := c.Place(t.Context(), d)
 	require.NoError(t, err)
@@ -74,7 +74,7 @@ func TestAPrivatePortOfAnotherGroupGetsADetour(t *testing.T) {
 }
 
 func TestNothingIsPlacedThatWouldEscapeItsConfinement(t *testing.T) {
-	web := project.Service{Name: "web", Definition: project.NewDefinition(map[string]json.RawMessage{"network_mode": json.RawMessage(`"host"`)})}
+	web := project.Service{Name: "web", Definition: project.Definition{"network_mode": json.RawMessage(`"host"`)}}
 	c, d := draftAfter(t, web, "blog", web)
 	d.Confinement = Confine
 	_, err := c.Place(t.Context(), d)

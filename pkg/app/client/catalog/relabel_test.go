@@ -1,7 +1,6 @@
 package catalog
 
 import (
-	"encoding/json"
 	"fmt"
 	"testing"
 
@@ -19,7 +18,7 @@ func TestLabelsThatTakeAServiceFromItsFilesWarn(t *testing.T) {
 		f.put(layout.Nodes+"n1", `{"name":"n1","labels":{"site":"a"}}`)
 		f.put(layout.Nodes+"n2", `{"name":"n2","labels":{"site":"b"}}`)
 		mounts := fmt.Appendf(nil, `[{"type":"bind","source":"./files/project/app.ini","read_only":%t}]`, readOnly)
-		require.NoError(t, f.setProject(project.Service{Name: "web", Definition: project.NewDefinition(map[string]json.RawMessage{"volumes": mounts})}))
+		require.NoError(t, f.setProject(project.Service{Name: "web", Definition: project.Definition{"volumes": mounts}}))
 		c := f.open()
 		selector, err := rollout.ParseSelector("site=a")
 		require.NoError(t, err)

@@ -107,7 +107,7 @@ func (t TagCheck) HasTried(s project.Service, found project.Lookup) bool {
 // willUpdateData reports whether nothing is known to keep auto-update from starting a new image on data.
 func (c *Catalog) willUpdateData(ctx context.Context, p Project, s project.Service, found project.Lookup, check TagCheck) bool {
 	name := p.Draft.Group
-	if s.AutoUpdate() == "" || !plan.HasTagOnData(name, p.Services, s.Tag()) || check.Report != "" || check.HasTried(s, found) {
+	if s.AutoUpdate == "" || !plan.HasTagOnData(name, p.Services, s.Tag()) || check.Report != "" || check.HasTried(s, found) {
 		return false
 	}
 	state, err := c.StateAt(ctx, name, c.InEffect(name))

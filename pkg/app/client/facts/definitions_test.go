@@ -1,7 +1,6 @@
 package facts
 
 import (
-	"encoding/json"
 	"fmt"
 	"testing"
 
@@ -18,8 +17,8 @@ func TestAnEarlierImageNeedsItsVolumeWhereItWas(t *testing.T) {
 	db := func(image, target string) project.Service {
 		return project.Service{
 			Name: "db", Data: []string{"the volume shop_data"}, Images: []project.Image{{Pinned: "postgres@sha256:" + image}},
-			Definition: project.NewDefinition(map[string]json.RawMessage{"volumes": fmt.Appendf(nil, `[{"type": "volume", "source": "data", "target": %q}]`, target)}),
-			Resources:  project.NewResources(map[string]map[string]json.RawMessage{"volumes": {"data": []byte(`{"name": "shop_data"}`)}}),
+			Definition: project.Definition{"volumes": fmt.Appendf(nil, `[{"type": "volume", "source": "data", "target": %q}]`, target)},
+			Resources:  project.Resources{"volumes": {"data": []byte(`{"name": "shop_data"}`)}},
 		}
 	}
 	check := func(now project.Service) error {

@@ -56,7 +56,7 @@ func (r *Reader) Observe(ctx context.Context, c *Change) (err error) {
 // warnOfAutoUpdates tells whoever has just read the Compose file that a setting will not have its whole effect.
 func (r *Reader) warnOfAutoUpdates(c *Change) {
 	for _, s := range c.Wanted.Services {
-		if s.AutoUpdate() == "" || c.Intent.Verb != plan.Deploy && c.Intent.Verb != plan.Apply {
+		if s.AutoUpdate == "" || c.Intent.Verb != plan.Deploy && c.Intent.Verb != plan.Apply {
 			continue
 		}
 		if why := c.Wanted.WhyOnlyReported(s); why != "" {

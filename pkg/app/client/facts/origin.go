@@ -159,5 +159,6 @@ func (r *restoration) withRepositoryOfOrigin(s project.Service, from source) pro
 		backup.Dump, backup.Restore = dump, restore
 	}
 	s.Hidden = slices.Concat(s.Hidden, theirs.Hidden)
-	return s.WithBackup(backup)
+	s.DeclaredTasks.Backup = &backup
+	return s
 }

@@ -321,5 +321,6 @@ func (from source) withCommands(s project.Service) project.Service {
 	}
 	now.Dump, now.Restore = dump, restore
 	s.Hidden = slices.Concat(s.Hidden, old.Hidden)
-	return s.WithBackup(now)
+	s.DeclaredTasks.Backup = &now
+	return s
 }

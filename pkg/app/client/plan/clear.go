@@ -37,7 +37,7 @@ func risksOfClearTraffic(f Facts) (all []Risk) {
 		if hop := f.clearHop(f.clientsOf(s), s.Nodes, s.HasPrivatePorts()); hop != "" {
 			all = append(all, Risk{Kind: TrafficInClear, Service: s.Name, Detail: hop})
 		}
-		for _, route := range s.Routes() {
+		for _, route := range s.Routes {
 			if route.Redirect == "" {
 				upstreams = append(upstreams, Upstream{route.Name(), s.Nodes})
 			}

@@ -30,7 +30,7 @@ type ServicePlan struct {
 func Compare(now, wanted State) (plans []ServicePlan) {
 	for _, s := range wanted.Services {
 		p := ServicePlan{Name: s.Name, Nodes: s.Nodes, Mode: modeOf(s.Service), Image: DescribeImage(s.Service), Changes: []string{"added"}, Data: s.Data, URLs: s.URLs}
-		for _, route := range s.Routes() {
+		for _, route := range s.Routes {
 			p.Hosts = append(p.Hosts, route.Name())
 		}
 		for _, d := range s.Dependencies() {
@@ -113,13 +113,10 @@ func differences(old, now project.Service) []string {
 		changes = append(changes, "started")
 	}
 	old, now = old.Start(), now.Start()
+	if slices.EqualFunc(old.Routes, now.Routes, isWrittenAlike) {
+		old.Routes, old.Password = now.Routes, now.Password
+	}
 	for _, key := range project.ChangedKeys(old, now) {
-		if key == project.RoutesKey && slices.EqualFunc(old.Routes(), now.Routes(), isWrittenAlike) {
-			continue
-		}
-		if key == project.RoutesKey || key == project.AutoUpdateKey {
-			key = strings.Replace(key, "x-corebox-", "x-corebox.", 1)
-		}
 		if key != "environment" {
 			changes = append(changes, key)
 			continue

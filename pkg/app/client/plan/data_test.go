@@ -6,6 +6,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/corebox-os/corebox/pkg/model/project"
+	"github.com/corebox-os/corebox/pkg/testbed/projecttest"
 )
 
 func restoring(db Service, places ...project.Data) Facts {
@@ -18,7 +19,7 @@ func TestARestoreNamesADirectoryBelowEtcThatItReplaces(t *testing.T) {
 	places := []project.Data{{Name: rows, Written: true}, {Name: "/etc/db", Written: true}, {Name: "/srv/other", Written: true, ReadOnly: true}}
 	db := database("1")
 	require.Equal(t, rows+", /etc/db", Make(restoring(db, places...), Intent{}).Risks[0].Object)
-	db.Service = db.WithBackup(project.Backup{Repository: "/backups", Dump: []string{"dump"}})
+	db.Service = projecttest.WithBackup(db.Service, project.Backup{Repository: "/backups", Dump: []string{"dump"}})
 	require.Equal(t, rows, Make(restoring(db, places...), Intent{}).Risks[0].Object, "a dump is loaded beside it")
 }
 
@@ -43,7 +44,7 @@ func TestRisksNameTheVolumesThatARenamedApplicationReallyHas(t *testing.T) {
 }
 
 func TestARestoreReplacesNoExcludedVolume(t *testing.T) {
-	db := service("db", "1", "volumes", `[{"type": "bind", "source": "/srv/cache", "target": "/cache"}]`, project.TasksKey, `{"backupOptions": {"exclude": ["/cache"]}}`)
+	db := service("db", "1", "volumes", `[{"type": "bind", "source": "/srv/cache", "target": "/cache"}]`, "x-corebox", `{"backupOptions": {"exclude": ["/cache"]}}`)
 	db = db.keeping(rows, "/srv/cache").inheriting(project.Backup{Leaves: []string{"/srv/cache"}})
 	require.Equal(t, []string{"/srv/cache"}, project.Excluded([]project.Service{db.Service}))
 	f := change(list(db), list(db)).planning("n1", "db", found(rows, true)).planning("n1", "db", found("/srv/cache", true))

@@ -39,7 +39,7 @@ func risksOfExposures(f Facts) (all []Risk) {
 		for kind, applies := range map[Kind]bool{
 			MetadataCloses:     runs && had.Metadata && wanted.Egress() == egress.NoMetadata, // confinement has risks of its own
 			MetadataOpensAgain: existed && before.Egress() == egress.NoMetadata && has.Metadata,
-			SitePortCloses:     runs && had.Site && !has.Site && len(wanted.Routes()) > 0,
+			SitePortCloses:     runs && had.Site && !has.Site && len(wanted.Routes) > 0,
 			SitePortOpensAgain: existed && !had.Site && has.Site,
 		} {
 			if applies {

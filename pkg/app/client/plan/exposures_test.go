@@ -26,15 +26,16 @@ func TestExposuresCloseAndOpenOnlyWithConsent(t *testing.T) {
 	}
 	old, explicit := publishing(""), publishing("0.0.0.0")
 	closed, allowed := deployed(t, old), explicit
-	allowed.Service = allowed.WithEgressSettings(project.EgressSettings{Metadata: true})
+	allowed.EgressSettings.Metadata = true
 	siteWith := func(more ...string) Service {
 		const routes, ports = `[{"host": "a.test", "port": 80}]`, `[{"host_ip": "127.198.19.1", "target": 80, "protocol": "tcp"}]`
-		return deployed(t, service("web", "1", append(more, project.RoutesKey, routes, "ports", ports)...))
+		return deployed(t, service("web", "1", append(more, "x-corebox-https", routes, "ports", ports)...))
 	}
 	oldSite, newSite := siteWith(), siteWith("labels", `{"`+privateport.SitesLabel+`": "80"}`)
 	route := project.Route{Host: "a.test", Port: 80, SiteSettings: project.SiteSettings{Login: project.SiteLogin{User: "ann", Secret: "word"}}}
 	oldLogin := service("web", "1", "ports", `[{"target": 80, "published": "8080", "protocol": "tcp"}]`)
-	oldLogin.Service = oldLogin.WithRoutes([]project.Route{route}, "").WithEgress(oldLogin.DefaultEgress())
+	oldLogin.Routes = []project.Route{route}
+	oldLogin.Service = oldLogin.WithEgress(oldLogin.DefaultEgress())
 	newLogin := deployed(t, oldLogin)
 	require.Equal(t, []project.Port{{HostIP: "127.0.0.1", Target: 80, Published: "8080", Protocol: "tcp", Guard: project.OfLogin}}, newLogin.Ports())
 	removed := func(s Service) func(*Facts) { return func(f *Facts) { f.Removed = state("removed", s) } }

@@ -168,7 +168,7 @@ func (s State) names() (all []string) {
 // routes returns the routes of all services. Each route that the password of its domain covers is locked.
 func (s State) routes() (all []project.Route) {
 	for _, service := range s.Services {
-		all = append(all, service.Routes()...)
+		all = append(all, service.Routes...)
 	}
 	isLocked := project.LockedDomains(all)
 	for i, route := range all {
@@ -182,7 +182,7 @@ func (s State) routes() (all []project.Route) {
 // domains returns the names of the routes of the services that have a node.
 func (s State) domains() (hosts []string) {
 	for _, service := range s.Services {
-		for _, route := range service.Routes() {
+		for _, route := range service.Routes {
 			if len(service.Nodes) > 0 {
 				hosts = append(hosts, route.Name())
 			}

@@ -59,7 +59,7 @@ func TestWhichDataStaysInUse(t *testing.T) {
 
 func TestWhenARemovedApplicationLacksItsBackup(t *testing.T) {
 	const goesOn, warns, refuses = "goes on", "warns", "refuses"
-	declining := service("web", "1", project.TasksKey, `{"noBackupFirst": true}`)
+	declining := service("web", "1", "x-corebox", `{"noBackupFirst": true}`)
 	emptied := Intent{Overrides: project.Consents{EmptyVolumes: []string{"db"}}}
 	for name, c := range map[string]struct {
 		removed Service

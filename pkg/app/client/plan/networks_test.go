@@ -21,7 +21,7 @@ func (s Service) joining(networks ...string) Service {
 	}
 	text, _ := json.Marshal(joined)
 	projecttest.Set(&s.Service, "networks", json.RawMessage(text))
-	s.Resources = project.NewResources(map[string]map[string]json.RawMessage{"networks": defined})
+	s.Resources = project.Resources{"networks": defined}
 	return s
 }
 

@@ -110,7 +110,7 @@ type proxyGuard struct {
 func (all oldRoutes) lapses(s State) (risks []Risk) {
 	kinds := map[oldproxy.GuardKind]Kind{oldproxy.Password: OldPasswordLapses, oldproxy.Filter: OldFilterLapses, oldproxy.Condition: OldGuardMayLapse, oldproxy.Unseen: OldGuardMayLapse}
 	for _, service := range s.Services {
-		for _, ours := range service.Routes() {
+		for _, ours := range service.Routes {
 			if ours.Redirect != "" {
 				continue
 			}
@@ -130,7 +130,7 @@ func (all oldRoutes) lapses(s State) (risks []Risk) {
 // locks reports whether a domain has a password.
 func (s State) locks(host string) bool {
 	isLocked := func(r project.Route) bool { return r.Host == host && r.IsLocked() }
-	return slices.ContainsFunc(s.Services, func(service Service) bool { return slices.ContainsFunc(service.Routes(), isLocked) })
+	return slices.ContainsFunc(s.Services, func(service Service) bool { return slices.ContainsFunc(service.Routes, isLocked) })
 }
 
 // risksOfOldProxies leaves out the guards that have lapsed in an earlier revision.
@@ -173,7 +173,7 @@ func (f Facts) Translations() (lines []string) {
 	for _, s := range f.Wanted.Services {
 		last, _ := f.last().Find(s.Name)
 		next := f.translation(f.Wanted, s, wanted[s.Name])
-		beginsToServe := len(s.Routes()) > 0 && len(last.Routes()) == 0
+		beginsToServe := len(s.Routes) > 0 && len(last.Routes) == 0
 		if beginsToServe || !slices.Equal(next, f.translation(f.last(), last, told[s.Name])) {
 			lines = append(lines, next...)
 		}
@@ -204,7 +204,7 @@ func (f Facts) translation(state State, s Service, routes []oldproxy.Route) (lin
 func (f Facts) replaces(proxy oldproxy.Proxy, state State, s Service) bool {
 	isThatProxy := func(other Service) bool { return oldproxy.OfImage(other.ImageName()) == proxy }
 	switch {
-	case len(s.Routes()) > 0:
+	case len(s.Routes) > 0:
 		return true
 	case slices.ContainsFunc(state.Services, isThatProxy), slices.Contains(f.Proxy.Rivals, proxy):
 		return false
@@ -215,7 +215,7 @@ func (f Facts) replaces(proxy oldproxy.Proxy, state State, s Service) bool {
 // hasSettings reports whether a service has all names, paths, ports and passwords of some settings already.
 func hasSettings(state State, s Service, settings oldproxy.Settings) bool {
 	var sites, redirected []string
-	for _, r := range s.Routes() {
+	for _, r := range s.Routes {
 		switch {
 		case r.Redirect != "":
 			redirected = append(redirected, r.Host)

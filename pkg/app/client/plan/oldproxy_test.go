@@ -15,14 +15,14 @@ const staffLabels = `{"traefik.http.routers.a.rule": "Host(\"a.test\")", "traefi
 
 func (s Service) serving(host, user string) Service {
 	route := project.Route{Host: host, Service: s.Name, Port: 80, SiteSettings: project.SiteSettings{Login: project.SiteLogin{User: user}}}
-	s.Service = s.WithRoutes([]project.Route{route}, "")
+	s.Routes = []project.Route{route}
 	return s
 }
 
 func (s Service) below(prefix string, strips bool) Service {
-	route := s.Routes()[0]
+	route := s.Routes[0]
 	route.SiteSettings = project.SiteSettings{Prefix: prefix, StripsPrefix: strips}
-	s.Service = s.WithRoutes([]project.Route{route}, "")
+	s.Routes = []project.Route{route}
 	return s
 }
 

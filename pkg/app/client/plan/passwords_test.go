@@ -14,7 +14,8 @@ func TestAPlanSaysThatAPasswordComesOrGoes(t *testing.T) {
 		if password != "" {
 			route.SiteSettings = project.SiteSettings{Login: project.SiteLogin{User: "team"}}
 		}
-		s := service("web", "1", project.RoutesKey, string(project.EncodeRoutes([]project.Route{route}, password)))
+		s := service("web", "1")
+		s.Routes, s.Password = []project.Route{route}, []byte(password)
 		s.Service = s.WithPasswordID(func(text []byte) string { return string(text) })
 		return []Service{s}
 	}

@@ -11,7 +11,9 @@ import (
 func TestThePlanNamesEachPath(t *testing.T) {
 	serving := func(name string, settings project.SiteSettings) Service {
 		route := project.Route{Host: "a.test", Service: name, SiteSettings: settings}
-		return service(name, "1", project.RoutesKey, string(project.EncodeRoutes([]project.Route{route}, "")))
+		s := service(name, "1")
+		s.Routes = []project.Route{route}
+		return s
 	}
 	open, locked := serving("web", project.SiteSettings{}), serving("web", project.SiteSettings{Login: project.SiteLogin{User: "team"}})
 	api := serving("api", project.SiteSettings{Prefix: "/api"})

@@ -218,7 +218,7 @@ func health(f Facts, i Intent, p Plan) (h judge.Health) {
 		if isTouched || slices.Contains(f.Working, s.Name) && !stopsOne || isThorough && isNamed {
 			h.Services = append(h.Services, s.Name)
 		}
-		for _, route := range s.Routes() {
+		for _, route := range s.Routes {
 			if slices.Contains(f.Proxy.Served, route.Name()) || h.OnEveryProxy {
 				h.Domains = append(h.Domains, route.Name())
 			}

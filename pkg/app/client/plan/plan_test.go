@@ -24,7 +24,7 @@ const (
 // service returns one on the node n1. Each pair is a key of its definition, and that key's value as JSON.
 func service(name, image string, pairs ...string) Service {
 	s := Service{Nodes: []string{"n1"}}
-	s.Name, s.Definition = name, project.NewDefinition(map[string]json.RawMessage{"image": json.RawMessage(strconv.Quote(image))})
+	s.Name, s.Definition = name, project.Definition{"image": json.RawMessage(strconv.Quote(image))}
 	s.Images = []project.Image{{Name: name + ":" + image, Pinned: name + "@sha256:" + image}}
 	for pair := range slices.Chunk(pairs, 2) {
 		projecttest.Set(&s.Service, pair[0], json.RawMessage(pair[1]))
@@ -48,7 +48,7 @@ func (s Service) stopped() Service {
 }
 
 func (s Service) savedTo(repository string) Service {
-	s.Service = s.WithBackup(project.Backup{Repository: repository, Schedule: "daily"})
+	s.Service = projecttest.WithBackup(s.Service, project.Backup{Repository: repository, Schedule: "daily"})
 	return s
 }
 
@@ -66,7 +66,7 @@ func site(hosts ...string) Service {
 		routes = append(routes, project.Route{Host: host})
 	}
 	text, _ := json.Marshal(routes)
-	return service("web", "1", project.RoutesKey, string(text))
+	return service("web", "1", "x-corebox-https", string(text))
 }
 
 func state(digest string, services ...Service) State {
@@ -138,11 +138,11 @@ func TestRisksComeFromTheStatesWhateverTheVerb(t *testing.T) {
 	converts := project.Step{Irreversible: "another image starts"}
 	keeps := func(days int) Service {
 		s := db
-		s.Service = s.WithBackup(project.Backup{Repository: "/backups", Schedule: "daily", Keep: map[string]int{"daily": days}})
+		s.Service = projecttest.WithBackup(s.Service, project.Backup{Repository: "/backups", Schedule: "daily", Keep: map[string]int{"daily": days}})
 		return s
 	}
 	rekeyed := db
-	rekeyed.Service = db.WithBackup(project.Backup{Repository: "/backups", Schedule: "daily", Environment: map[string]string{project.PasswordVariable: "new"}})
+	rekeyed.Service = projecttest.WithBackup(db.Service, project.Backup{Repository: "/backups", Schedule: "daily", Environment: map[string]string{project.PasswordVariable: "new"}})
 	secret := func(value string) Service {
 		s := web
 		s.Files = []project.File{{Path: "secrets/key", Data: []byte(value)}}

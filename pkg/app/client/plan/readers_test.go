@@ -14,7 +14,8 @@ func TestThePlanNamesTheFilesWhoseReadersChange(t *testing.T) {
 		s := project.Service{Name: "web", Files: []project.File{
 			{Path: "project/www", Mode: fs.ModeDir | dir}, {Path: "project/www/page", Mode: 0o644}, {Path: "secrets/key", Mode: file},
 		}}
-		return State{Name: "shop", Services: []Service{{Service: s.WithOwners(owners), Nodes: []string{"n1"}}}}
+		s.Owners = owners
+		return State{Name: "shop", Services: []Service{{Service: s, Nodes: []string{"n1"}}}}
 	}
 	open, closed := stateOf(0o755, 0o444, nil), stateOf(0o750, 0o640, nil)
 	const names = "./www, the secret key"

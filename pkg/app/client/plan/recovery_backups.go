@@ -19,7 +19,7 @@ const unchosen = "you have to choose a backup"
 
 // listingsOf returns the keys of the repositories that may have a service's snapshots, the preferred one first.
 func (r *GroupRecovery) listingsOf(s project.Service) []string {
-	if s.DeclaredTasks().Backup != nil {
+	if s.DeclaredTasks.Backup != nil {
 		return []string{r.Name + "/" + s.Name}
 	}
 	return append([]string{r.Name}, r.Former...)

@@ -35,7 +35,7 @@ func (r *GroupRecovery) chooseData(lost LostCluster, to Successor) {
 		return
 	}
 	for _, s := range r.services {
-		if len(s.UndeclaredMounts()) > 0 && s.DeclaredTasks().Backup == nil && len(r.sourcesOf(lost, s)) > 0 {
+		if len(s.UndeclaredMounts()) > 0 && s.DeclaredTasks.Backup == nil && len(r.sourcesOf(lost, s)) > 0 {
 			r.Writers = append(r.Writers, s.Name)
 		}
 	}

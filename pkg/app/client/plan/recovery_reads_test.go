@@ -7,6 +7,7 @@ import (
 
 	"github.com/corebox-os/corebox/pkg/app/backup/transfer"
 	"github.com/corebox-os/corebox/pkg/model/project"
+	"github.com/corebox-os/corebox/pkg/testbed/projecttest"
 )
 
 func TestNoDumpStandsForAVolumeThatIsOnlyRead(t *testing.T) {
@@ -14,7 +15,7 @@ func TestNoDumpStandsForAVolumeThatIsOnlyRead(t *testing.T) {
 	s := project.Service{Name: "db", Data: []string{data, photos}}
 	s = s.WithVolume("data", project.Resource{Name: "data"}).WithVolume("photos", project.Resource{Name: "photos"})
 	s = s.WithVolumeEntries([]project.VolumeEntry{{Type: "volume", Source: "data", Target: "/data"}, {Type: "volume", Source: "photos", Target: "/photos", ReadOnly: true}})
-	s = s.WithBackupOptions(project.BackupOptions{Dump: []string{"dump"}})
+	s = projecttest.WithBackupOptions(s, project.BackupOptions{Dump: []string{"dump"}})
 	s = project.Inherit("shop", []project.Service{s}, &project.ClusterBackup{})[0]
 	require.Equal(t, []string{data, photos}, s.SavedData())
 	require.Equal(t, []string{data}, s.DumpedData())

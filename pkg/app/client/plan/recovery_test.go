@@ -371,7 +371,7 @@ func TestARecoveryStartsNoClientBeforeItsData(t *testing.T) {
 
 	l = newLoss(t)
 	host := service("postgres", "1", "networks", `{"common":{}}`)
-	host.Resources = project.NewResources(map[string]map[string]json.RawMessage{"networks": {"common": json.RawMessage(`{"name":"common"}`)}})
+	host.Resources = project.Resources{"networks": {"common": json.RawMessage(`{"name":"common"}`)}}
 	l.app("a", "", serving("redis"), user("web", "postgres"))
 	l.app("b", "", host.mounting("rows", "/data"), user("api", "redis"))
 	require.Equal(t, []string{"b", "a"}, orderOf(l.plan()), "b defines the network")

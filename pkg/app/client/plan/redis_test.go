@@ -11,7 +11,7 @@ import (
 
 func TestRedisIsRestoredOnlyWithSettingsThatLoadTheSnapshot(t *testing.T) {
 	redis := func(options string) project.Service {
-		return project.Service{Definition: project.NewDefinition(map[string]json.RawMessage{"command": json.RawMessage(`["redis-server"` + options + `]`)})}
+		return project.Service{Definition: project.Definition{"command": json.RawMessage(`["redis-server"` + options + `]`)}}
 	}
 	plain, logged, cache := redis(""), redis(`,"--appendonly","yes"`), redis(`,"--save",""`)
 	require.ErrorContains(t, CheckRedisLoads(plain, logged), "in /data/dump.rdb, and it would look for them in /data/appendonlydir/appendonly.aof.*")

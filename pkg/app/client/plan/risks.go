@@ -173,7 +173,7 @@ func risksOfDomains(f Facts) (all []Risk) {
 	isLocked := project.LockedDomains(f.Wanted.routes())
 	for _, wanted := range f.Wanted.Services {
 		now, _ := f.Now.Find(wanted.Name)
-		for _, route := range wanted.Routes() {
+		for _, route := range wanted.Routes {
 			if isLocked[route.Host] {
 				route.NeedsLogin = true
 			}
@@ -264,8 +264,8 @@ func settings(s project.Service) (all []setting) {
 	if backup := s.Tasks().Backup; backup != nil {
 		add("backup variable", backup.Environment)
 	}
-	if password := s.Password(); password != "" {
-		all = append(all, setting{"password", "for HTTPS", password})
+	if len(s.Password) > 0 {
+		all = append(all, setting{"password", "for HTTPS", string(s.Password)})
 	}
 	for _, file := range s.Sums() {
 		if name, isSecret := strings.CutPrefix(file.Path, "secrets/"); isSecret {

@@ -16,7 +16,7 @@ func HasTagOnData(group string, services []project.Service, tag string) bool {
 		if s.Once || s.Tag() != tag {
 			return false
 		}
-		return len(s.Data) > 0 || s.AutoUpdate() != "" && len(databasesOf(s, services)) > 0
+		return len(s.Data) > 0 || s.AutoUpdate != "" && len(databasesOf(s, services)) > 0
 	}
 	return group != project.ProxyGroup && slices.ContainsFunc(services, isOnData)
 }
@@ -44,7 +44,7 @@ func (s State) WhyOnlyReported(service Service) string {
 		return why + ", and the application runs on several nodes"
 	}
 	for _, other := range s.Services {
-		if isIrreversible && other.Tag() == service.Tag() && other.AutoUpdate() == "" {
+		if isIrreversible && other.Tag() == service.Tag() && other.AutoUpdate == "" {
 			return "service " + other.Name + " has the same image, and no auto-update"
 		}
 	}

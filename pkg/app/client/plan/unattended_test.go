@@ -11,7 +11,7 @@ import (
 
 func TestWhichServicesAutoUpdateOnlyReports(t *testing.T) {
 	following := func(s Service) Service {
-		s.Service = s.WithAutoUpdate("daily")
+		s.AutoUpdate = "daily"
 		return s
 	}
 	db, web, worker := following(database("1")), following(service("web", "1")), service("worker", "1")
@@ -29,7 +29,7 @@ func TestWhichServicesAutoUpdateOnlyReports(t *testing.T) {
 	require.Equal(t, "it can migrate the data of db, and the application runs on several nodes", why(web.on("n1", "n2"), db))
 	require.Equal(t, "it has data, and the application has no backups", why(following(service("db", "1").keeping(rows))))
 	require.Contains(t, why(db, web.on("n2")), "several nodes")
-	require.Contains(t, why(db, service("web", "1", project.TasksKey, `{"noBackupFirst": true}`)), "backup-before-deploy")
+	require.Contains(t, why(db, service("web", "1", "x-corebox", `{"noBackupFirst": true}`)), "backup-before-deploy")
 	require.Equal(t, "service worker has the same image, and no auto-update", why(db, worker))
 	require.Equal(t, "it is a migration", why(following(migration("1")), db))
 }
@@ -41,7 +41,8 @@ func TestWhichTagsAreOnData(t *testing.T) {
 	require.False(t, isOnData("shop", migration("1").keeping(rows)))
 	require.False(t, isOnData(project.ProxyGroup, database("1")))
 	web := service("web", "1").Service
-	require.True(t, HasTagOnData("shop", []project.Service{web.WithAutoUpdate("daily"), database("1").Service}, web.Tag()))
+	web.AutoUpdate = "daily"
+	require.True(t, HasTagOnData("shop", []project.Service{web, database("1").Service}, web.Tag()))
 }
 
 func TestOnlyATransactionRunsUnattended(t *testing.T) {

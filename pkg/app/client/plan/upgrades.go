@@ -129,7 +129,7 @@ func stopsSite(f Facts, isDown func(Service) bool) bool {
 }
 
 // takesVisitors reports whether the service has a domain or a public port.
-func (s Service) takesVisitors() bool { return len(s.Routes()) > 0 || len(s.URLs) > 0 }
+func (s Service) takesVisitors() bool { return len(s.Routes) > 0 || len(s.URLs) > 0 }
 
 // obstacleToBackup returns why a service gets no additional backup, or "". If only its last backup suggests that, the node decides.
 func obstacleToBackup(f Facts, i Intent, now Service, spared []string) (why string, isTried bool) {

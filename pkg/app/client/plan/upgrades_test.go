@@ -10,6 +10,7 @@ import (
 
 	"github.com/corebox-os/corebox/pkg/model/advice"
 	"github.com/corebox-os/corebox/pkg/model/project"
+	"github.com/corebox-os/corebox/pkg/testbed/projecttest"
 )
 
 func (s Service) inheriting(b project.Backup) Service {
@@ -19,7 +20,7 @@ func (s Service) inheriting(b project.Backup) Service {
 }
 
 func (s Service) dumped() Service {
-	s.Service = s.WithBackup(project.Backup{Repository: "/backups", Dump: []string{"dump"}})
+	s.Service = projecttest.WithBackup(s.Service, project.Backup{Repository: "/backups", Dump: []string{"dump"}})
 	return s
 }
 
@@ -37,7 +38,7 @@ func textOf(p Plan) string {
 func TestWhichChangesAreUpgrades(t *testing.T) {
 	db, web, next := service("db", "1").keeping(rows).inheriting(project.Backup{}), service("web", "1"), service("web", "2")
 	job := func(image string) Service {
-		return service("job", image, project.TasksKey, `{"job": {"schedule": "daily"}}`)
+		return service("job", image, "x-corebox", `{"job": {"schedule": "daily"}}`)
 	}
 	offline := func(image string) Service { return service("web", image, "network_mode", `"none"`) }
 	history := func(f *Facts) { f.Earlier = state("", db, web, next).definitions() }
@@ -74,7 +75,7 @@ func TestAnAdditionalBackupStopsNothingAndNamesWhatItLeavesOut(t *testing.T) {
 		return func(f *Facts) { f.LastBackups = map[string]LastBackup{"db": b} }
 	}
 	const off = `{"noBackupFirst": true}`
-	declining := func(f *Facts) { f.Wanted.Services[1] = service("web", "2", project.TasksKey, off) }
+	declining := func(f *Facts) { f.Wanted.Services[1] = service("web", "2", "x-corebox", off) }
 	for name, test := range map[string]struct {
 		facts               Facts
 		isSaved, isOptional bool

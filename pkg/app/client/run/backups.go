@@ -160,7 +160,7 @@ func (r Runner) CheckBackups(ctx context.Context, group string, revision rollout
 func (r Runner) probe(ctx context.Context, group string, revision rollout.Revision, requestFor func(names []string) transfer.Request) {
 	var declared []string // the cluster's destination was tried when it was set
 	for _, s := range r.groups().ServicesAt(ctx, group, revision) {
-		if s.DeclaredTasks().Backup != nil {
+		if s.DeclaredTasks.Backup != nil {
 			declared = append(declared, s.Name)
 		}
 	}

@@ -6,11 +6,12 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/corebox-os/corebox/pkg/model/project"
+	"github.com/corebox-os/corebox/pkg/testbed/projecttest"
 )
 
 func TestARepairWaitsOnlyForWhatCanHealItsRepository(t *testing.T) {
 	shared := project.Service{Name: "db", Inherited: &project.Backup{IsInherited: true}}
-	own := project.Service{Name: "own"}.WithBackup(project.Backup{Repository: "/own"})
+	own := projecttest.WithBackup(project.Service{Name: "own"}, project.Backup{Repository: "/own"})
 	up, down := func(string) bool { return true }, func(string) bool { return false }
 	require.True(t, mayHeal([]project.Service{own, shared}, up))
 	require.False(t, mayHeal([]project.Service{own, shared}, down), "or no repair would ever end")

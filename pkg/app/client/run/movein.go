@@ -59,7 +59,7 @@ func (j job) awaitSites(ctx context.Context) error {
 
 func (j job) findSilentSite(ctx context.Context) (string, error) {
 	for _, s := range j.Wanted.Services {
-		if len(s.Routes()) == 0 || !s.KeepsRunning() || s.Lock != nil { // the judge knows which standby is active
+		if len(s.Routes) == 0 || !s.KeepsRunning() || s.Lock != nil { // the judge knows which standby is active
 			continue
 		}
 		reply, err := j.call(ctx, j.name, s.Nodes[0], transfer.Request{Verb: transfer.Examine, Names: []string{s.Name}, MustAnswer: true})

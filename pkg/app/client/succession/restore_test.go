@@ -1,7 +1,6 @@
 package succession
 
 import (
-	"encoding/json"
 	"errors"
 	"net/netip"
 	"slices"
@@ -199,7 +198,7 @@ func TestAReportFailsUnlessAllWorksAndIsSaved(t *testing.T) {
 }
 
 func withTasks(name string, tasks project.Tasks) project.Service {
-	return project.Service{Name: name, Definition: project.NewDefinition(map[string]json.RawMessage{})}.WithTasks(tasks)
+	return project.Service{Name: name, DeclaredTasks: tasks}
 }
 
 func TestAJobIsDueBetweenTheBackupAndTheRecovery(t *testing.T) {

@@ -44,7 +44,8 @@ func TestANodeReportsAnExposureUntilADeployClosesIt(t *testing.T) {
 	require.NoError(t, exposure.Close(closed))
 	require.Empty(t, assign("shop", "3", closed[0]))
 
-	explicit := old.WithEgressSettings(project.EgressSettings{Metadata: true})
+	explicit := old
+	explicit.EgressSettings.Metadata = true
 	projecttest.Set(&explicit, "ports", []byte(`[{"host_ip": "0.0.0.0", "target": 5432, "published": "5432", "protocol": "tcp"}]`))
 	require.Empty(t, assign("shop", "4", explicit))
 

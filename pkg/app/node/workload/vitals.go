@@ -43,13 +43,13 @@ func (n Node) Vitals(ctx context.Context, group string) (all []project.Vitals, e
 		w, t := census.WantOf(l, s, mounts), pendingDeploy{began: began, changesService: assigned.Changed, isClosed: entrance.IsClosed(l)}
 		v := n.vitalsOf(w, facts, t)
 		if v.State == project.Running && w.Scale > 0 {
-			v.State, v.Problem = t.judgeRoutes(ctx, w, facts, s.Routes())
+			v.State, v.Problem = t.judgeRoutes(ctx, w, facts, s.Routes)
 			if v.Problem != "" {
 				v.Remedy = finding.See(finding.Appctl("logs", group, s.Name))
 			}
 		}
 		if v.Problem != "" && len(v.Containers) > w.Scale {
-			v.IsCovered = t.isCovered(ctx, w, facts, s.Routes())
+			v.IsCovered = t.isCovered(ctx, w, facts, s.Routes)
 		}
 		if v.State == project.Completed && w.Once && len(v.Containers) == 0 {
 			v.State, v.Problem = lastRun(l, s.Name)

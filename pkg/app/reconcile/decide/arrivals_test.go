@@ -1,7 +1,6 @@
 package decide
 
 import (
-	"encoding/json"
 	"fmt"
 	"testing"
 
@@ -93,7 +92,7 @@ func TestALostVolumeIsMadeUpForOnlyByItsOwnData(t *testing.T) {
 
 func TestOnlyFilesThatArriveAreInNoConflict(t *testing.T) {
 	s := service("db", "/data=/files/project/data", "/conf=/files/project/conf")
-	s.Definition = project.NewDefinition(map[string]json.RawMessage{"volumes": []byte(`[{"source": "./files/project/data", "target": "/data"}, {"source": "./files/project/conf", "target": "/conf"}]`)})
+	s.Definition = project.Definition{"volumes": []byte(`[{"source": "./files/project/data", "target": "/data"}, {"source": "./files/project/conf", "target": "/conf"}]`)}
 	f := restoreOf(s, s)
 	for _, source := range []string{"project/data", "project/conf"} {
 		f.Files = append(f.Files, state.FileMount{Source: source, Services: []string{"db"}, Changed: []string{source + "/file"}, IsWritten: true, IsKnown: true})

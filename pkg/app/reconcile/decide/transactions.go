@@ -207,8 +207,8 @@ func (p *transactionPlanner) isServer(s spec.Service) bool {
 func (p *transactionPlanner) hasImageOfSite(s spec.Service) bool {
 	return slices.ContainsFunc(p.request.Services, func(other spec.Service) bool {
 		served := p.record.Transaction.Served[other.Name]
-		isSite := served.IsServer && (!served.IsUndeclared || len(other.Routes()) > 0)
-		return other.Name != s.Name && other.Image.Is(s.Image) && isSite && len(s.Routes()) == 0
+		isSite := served.IsServer && (!served.IsUndeclared || len(other.Routes) > 0)
+		return other.Name != s.Name && other.Image.Is(s.Image) && isSite && len(s.Routes) == 0
 	})
 }
 

@@ -79,7 +79,7 @@ func (e *Engine) applyEntrance(ctx context.Context) error {
 
 func (e *Engine) hasSites() bool {
 	a, _ := e.Local.Assignment() // the caller has planned from it
-	return slices.ContainsFunc(e.Local.Definitions(a), func(s project.Service) bool { return len(s.Routes()) > 0 })
+	return slices.ContainsFunc(e.Local.Definitions(a), func(s project.Service) bool { return len(s.Routes) > 0 })
 }
 
 // awaitOneOffs waits for jobs and for `appctl run`. Their containers are created under project.TurnLock, and started after it.

@@ -182,7 +182,7 @@ func TestOwnersFollowTheProjectInPlace(t *testing.T) {
 	s := newSite(t)
 	ownedBy := func(uid int) spec.Service {
 		one := db("conf:/conf:ro", "conf/a=1", "data:/data")
-		projecttest.Set(one.Service, project.OwnersKey, spec.Encode(map[string]project.Owner{"project/conf/a": {UID: uid, GID: 7, Perm: 0o640}, "project/data": {UID: uid, GID: 7, Perm: 0o700}}))
+		projecttest.Set(one.Service, "x-corebox-owners", spec.Encode(map[string]project.Owner{"project/conf/a": {UID: uid, GID: 7, Perm: 0o640}, "project/data": {UID: uid, GID: 7, Perm: 0o700}}))
 		return spec.Decode(*one.Service)
 	}
 	stat := func(name string) *syscall.Stat_t {
@@ -206,7 +206,7 @@ func TestOwnersFollowTheProjectInPlace(t *testing.T) {
 	require.Equal(t, spec.Render("shop", "", spec.Request{Services: []spec.Service{ownedBy(1000)}}), spec.Render("shop", "", spec.Request{Services: []spec.Service{ownedBy(1001)}}), "the service would restart")
 
 	colleagues := ownedBy(1001)
-	colleagues.FileOwners["project/data"] = project.Owner{UID: 1002, GID: 7, Perm: 0o755, Initial: true}
+	colleagues.Owners["project/data"] = project.Owner{UID: 1002, GID: 7, Perm: 0o755, Initial: true}
 	s.run(colleagues)
 	require.Equal(t, "1001:7 700", describe("data"))
 

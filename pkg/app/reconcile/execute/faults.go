@@ -84,7 +84,7 @@ func (r *run) noteProven(ctx context.Context, service string) {
 	if err != nil || !isWanted || r.isOpening(ctx, status, s) {
 		return
 	}
-	hasProof := slices.ContainsFunc(status.Containers.Of(service), health.HasPassed) || slices.ContainsFunc(s.Routes(), r.hasAnswered)
+	hasProof := slices.ContainsFunc(status.Containers.Of(service), health.HasPassed) || slices.ContainsFunc(s.Routes, r.hasAnswered)
 	latest := status.Now.Add(-health.CrashPatience)
 	if at, isKnown := r.lackedAt[service]; hasProof && (!isKnown || at.After(latest)) {
 		r.lackedAt[service] = latest

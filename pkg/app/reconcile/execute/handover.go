@@ -104,7 +104,7 @@ func (u update) listens(ctx context.Context, c *state.Container, before []state.
 	if err != nil {
 		return unchecked(err)
 	}
-	if f := health.ServesRoutes(c, now, u.Service.Routes()); f.Problem != "" {
+	if f := health.ServesRoutes(c, now, u.Service.Routes); f.Problem != "" {
 		return f
 	}
 	if f := u.responds(ctx, c); f.Problem != "" {

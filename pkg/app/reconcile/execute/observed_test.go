@@ -217,7 +217,7 @@ func TestARestartAndABootRunThePostStartHooks(t *testing.T) {
 	s := newStory(t)
 	request := s.request(s.assigned, spec.Repair, file{})
 	hooked := *request.Services[proxy].Service
-	hooked.Definition = project.NewDefinition(map[string]json.RawMessage{"post_start": json.RawMessage(`[{"command": ["warm-up"]}]`)})
+	hooked.Definition = project.Definition{"post_start": json.RawMessage(`[{"command": ["warm-up"]}]`)}
 	request.Services[proxy].Service = &hooked
 	b := s.of("proxy")[0]
 	require.NoError(t, s.executor().Restart(t.Context(), request, project.Restart{Containers: []string{b.Name}}))

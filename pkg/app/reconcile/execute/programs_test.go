@@ -1,7 +1,6 @@
 package execute_test
 
 import (
-	"encoding/json"
 	"errors"
 	"fmt"
 	"slices"
@@ -75,7 +74,7 @@ func (n *node) serviceOf(d definition) spec.Service {
 		DefinitionID: id, Digest: fmt.Sprint(d.setting, d.source, d.order, d.duration, d.flaw), Image: spec.Image{Name: image, ID: image}, Replicas: d.replicas, Order: d.order,
 	}
 	if d.domain != "" {
-		s.Definition = project.NewDefinition(map[string]json.RawMessage{project.RoutesKey: json.RawMessage(`[{"host": "` + d.domain + `"}]`)})
+		s.Routes = []project.Route{{Host: d.domain}}
 	}
 	switch d.role {
 	case db, app:

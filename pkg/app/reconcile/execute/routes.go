@@ -36,7 +36,7 @@ func (r *run) noteAnswers(ctx context.Context) {
 	patience := oldPatience
 	for _, s := range r.plan.Services {
 		containers := r.facts.Containers.Of(s.Name)
-		for _, route := range s.Routes() {
+		for _, route := range s.Routes {
 			switch {
 			case route.IsUnchecked, len(containers) == 0:
 			case r.anyAnswers(ctx, containers, route, patience):
@@ -76,8 +76,8 @@ func (r *run) awaitRoutes(ctx context.Context) error {
 	judgesBystanders := !r.plan.Partial && !r.plan.StopsAService() && !r.record.Trial.MayChangeData
 	for _, s := range r.plan.Services {
 		isUpdated := slices.ContainsFunc(r.plan.Updates, func(u decide.Update) bool { return u.Service.Name == s.Name })
-		isBystander := judgesBystanders && slices.ContainsFunc(s.Routes(), r.hasAnswered)
-		isServer := len(s.Routes()) > 0 || r.mustOpenPorts(s)
+		isBystander := judgesBystanders && slices.ContainsFunc(s.Routes, r.hasAnswered)
+		isServer := len(s.Routes) > 0 || r.mustOpenPorts(s)
 		if !isServer || s.Lock != nil || !isUpdated && !isBystander { // the unit of a lock starts it, maybe never
 			continue
 		}
@@ -120,7 +120,7 @@ func (u update) responds(ctx context.Context, c *state.Container) condition.Find
 	if !u.isTrial() {
 		return condition.Finding{}
 	}
-	for _, route := range u.Service.Routes() {
+	for _, route := range u.Service.Routes {
 		mustAnswer := u.hasAnswered(route) && !u.plan.StopsAService() && u.canGoBack(ctx, c, route)
 		// The deadline must not hide the cause, and cuts only the wait for a slow page short.
 		limit, patience := context.WithoutCancel(ctx), httpprobe.Brief

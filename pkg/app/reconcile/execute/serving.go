@@ -66,7 +66,7 @@ func (r *run) servedBy(ctx context.Context, s spec.Service, c *state.Container) 
 }
 
 func hasRoute(s spec.Service, port uint16) bool {
-	return slices.ContainsFunc(s.Routes(), func(route project.Route) bool { return route.Port == port })
+	return slices.ContainsFunc(s.Routes, func(route project.Route) bool { return route.Port == port })
 }
 
 func pageAt(l state.Listener) project.Route { return project.Route{Host: "localhost", Port: l.Port} }
@@ -147,7 +147,7 @@ func (r *run) lackOfContainer(ctx context.Context, status state.Status, s spec.S
 	if before.IsServer && before.Command == s.Command && !sockets.IsServer() {
 		return health.Lack{Finding: condition.Finding{Problem: "has not opened any port", Detail: ", although it had one before; if that is meant, take a backup, and deploy with --no-backup", IsAwaited: true}}
 	}
-	if f := health.ServesRoutes(c, ports, s.Routes()); f.Problem != "" {
+	if f := health.ServesRoutes(c, ports, s.Routes); f.Problem != "" {
 		return health.Lack{Finding: f}
 	}
 	if l := r.visit(ctx, s, c, ports); l.Problem != "" {
@@ -156,14 +156,14 @@ func (r *run) lackOfContainer(ctx context.Context, status state.Status, s spec.S
 	if !t.MayGoOn() || !slices.Contains(t.Changed, s.Name) || c.Condition == condition.Starting {
 		return health.Lack{}
 	}
-	hasEvidence := c.Health != nil || len(s.Routes()) > 0 || health.ShowsItsStart(before, hasPredecessor, sockets)
+	hasEvidence := c.Health != nil || len(s.Routes) > 0 || health.ShowsItsStart(before, hasPredecessor, sockets)
 	f := r.hasStarted(ctx, status, c, hasEvidence)
 	return health.Lack{Finding: f, IsBroken: f.Final}
 }
 
 // visit requests the pages of a service's domains, and those of its published ports.
 func (r *run) visit(ctx context.Context, s spec.Service, c *state.Container, ports []state.Listener) health.Lack {
-	for _, route := range s.Routes() {
+	for _, route := range s.Routes {
 		mustAnswer, patience := r.hasAnswered(route) && !route.IsUnchecked, httpprobe.Brief
 		if mustAnswer {
 			patience = httpprobe.Patient

@@ -458,7 +458,7 @@ func (n hookedNode) Start(ctx context.Context, c *state.Container) error {
 func TestAHookThatHangsFailsTheUpgrade(t *testing.T) {
 	u := newUpgrade(t, func(f *file) { f[app].version = 2 })
 	hooked := *u.trial.Services[app].Service
-	hooked.Definition = project.NewDefinition(map[string]json.RawMessage{"pre_start": json.RawMessage(`[{"command": ["migrate"]}]`)})
+	hooked.Definition = project.Definition{"pre_start": json.RawMessage(`[{"command": ["migrate"]}]`)}
 	u.trial.Services[app].Service = &hooked
 	executor, began := u.executor(), u.now
 	executor.Host, u.mayMigrate = hookedNode{u.node}, true
@@ -472,7 +472,7 @@ func TestAHookThatHangsFailsTheUpgrade(t *testing.T) {
 func TestAnUnchangedRedisThatSavesNothingKeepsRunning(t *testing.T) {
 	u := newUpgrade(t, func(f *file) { f[app].version = 2 })
 	cache := *u.trial.Services[db].Service
-	cache.Definition = project.NewDefinition(map[string]json.RawMessage{"command": json.RawMessage(`["redis-server", "--save", ""]`)})
+	cache.Definition = project.Definition{"command": json.RawMessage(`["redis-server", "--save", ""]`)}
 	u.trial.Services[db].Service = &cache
 	u.of("db")[0].role = proxy // which writes to no disk
 	start := u.of("db")[0].start

@@ -48,7 +48,7 @@ func isMove(before state.Served, now state.Sockets, s spec.Service, port string)
 	const firstRandom = 32768 // of the ports that the kernel chooses
 	text, _, _ := strings.Cut(port, "/")
 	number, _ := strconv.Atoi(text) // the kernel's table had a number
-	isRouted := slices.ContainsFunc(s.Routes(), func(r project.Route) bool { return int(r.Port) == number })
+	isRouted := slices.ContainsFunc(s.Routes, func(r project.Route) bool { return int(r.Port) == number })
 	mayBeSet := before.Digest != s.Digest && number < firstRandom
 	return !slices.Contains(before.Open, port) && (slices.Contains(now.Declared, port) || isRouted || mayBeSet)
 }

@@ -2,7 +2,6 @@ package inventory
 
 import (
 	"context"
-	"encoding/json"
 	"os"
 	"path/filepath"
 	"slices"
@@ -63,8 +62,8 @@ func newNode(t *testing.T) *node {
 	fsynctest.Write(t, n.l.Path(project.FilesDir), "project/used/rows project/dropped/rows")
 	fsynctest.Write(t, n.l.Root, "srv/rows volumes/kept.1.replaced/rows volumes/left.1.replaced/rows")
 
-	db := project.Service{Name: "db", Resources: project.NewResources(map[string]map[string]json.RawMessage{"volumes": {"key": spec.Encode(spec.Resource{Name: "declared"})}})}
-	db.Definition = project.NewDefinition(map[string]json.RawMessage{"volumes": spec.Encode([]spec.VolumeEntry{{Type: "bind", Source: spec.FilesPrefix + "project/used", Target: "/used"}})})
+	db := project.Service{Name: "db", Resources: project.Resources{"volumes": {"key": spec.Encode(spec.Resource{Name: "declared"})}}}
+	db.Definition = project.Definition{"volumes": spec.Encode([]spec.VolumeEntry{{Type: "bind", Source: spec.FilesPrefix + "project/used", Target: "/used"}})}
 	require.NoError(t, n.l.StoreDefinition("part", project.Pack(spec.Encode(db)), nil))
 	assignment := filepath.Join(n.l.Root, project.AssignmentPath("shop"))
 	require.NoError(t, os.MkdirAll(filepath.Dir(assignment), 0o700))

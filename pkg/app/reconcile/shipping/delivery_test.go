@@ -1,7 +1,6 @@
 package shipping
 
 import (
-	"encoding/json"
 	"io/fs"
 	"os"
 	"path/filepath"
@@ -110,7 +109,7 @@ func TestADirectoryStaysWhileItIsMounted(t *testing.T) {
 	l := projectdir.Local{Root: t.TempDir(), Group: "shop"}
 	require.NoError(t, ship(l))
 	// The next revision is from a checkout, which has no empty directories.
-	s := spec.Service{Service: &project.Service{Definition: project.NewDefinition(map[string]json.RawMessage{"volumes": []byte(`[{"source": "./files/conf"}]`)})}}
+	s := spec.Service{Service: &project.Service{Definition: project.Definition{"volumes": []byte(`[{"source": "./files/conf"}]`)}}}
 	require.NoError(t, Sweep(factsOf(l, s), nil))
 	_, err := os.Stat(l.Path(project.FilesDir, "conf"))
 	require.NoError(t, err)

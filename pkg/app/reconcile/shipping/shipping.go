@@ -37,7 +37,7 @@ func begin(f *state.Facts, treatments map[string]state.Treatment) (delivery, err
 		for _, file := range one.Files {
 			s.files[file.Path] = file
 		}
-		maps.Copy(s.owners, one.FileOwners)
+		maps.Copy(s.owners, one.Owners)
 		for _, entry := range one.VolumeEntries() {
 			s.mounted[strings.TrimPrefix(entry.Source, spec.FilesPrefix)] = true
 		}

@@ -25,19 +25,15 @@ func Encode[T any](value T) json.RawMessage {
 // Decode takes a definition or its outline.
 func Decode(definition project.Service) Service {
 	summary := definition.Summary()
-	s := Service{
-		Digest: summary.Digest, Settings: summary.Settings, Command: summary.Command, NamedTargets: strings.Split(summary.NamedTargets, "\n"),
+	return Service{
+		Service: &definition,
+		Digest:  summary.Digest, Settings: summary.Settings, Command: summary.Command, NamedTargets: strings.Split(summary.NamedTargets, "\n"),
 		Image: Image{Name: definition.ImageReference()}, Replicas: definition.Scale(), Order: orderOf(definition), ContainerName: definition.ContainerName(),
 		Dependencies: definition.Dependencies(), Hosts: definition.Hosts(),
 		NetworkMode: definition.NetworkMode(), Networks: definition.Networks(), Ports: definition.Bindings(), Exposed: definition.Exposed(),
-		Volumes: definition.Volumes(), Devices: definition.Devices(), FileOwners: definition.Owners(),
+		Volumes: definition.Volumes(), Devices: definition.Devices(),
 		HasHealthcheck: summary.Healthcheck, HasLinks: definition.HasLinks(), HasSchedule: definition.Tasks().Job != nil,
 	}
-	definition = definition.WithTasks(project.Tasks{})                   // they have the password of its backups
-	definition = definition.WithOwners(nil)                              // other owners are no reason to restart it
-	definition = definition.WithEgressSettings(project.EgressSettings{}) // nor are these, whose effect is in a label
-	s.Service = &definition
-	return s
 }
 
 func orderOf(definition project.Service) Order {

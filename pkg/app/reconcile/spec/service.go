@@ -85,7 +85,6 @@ type Service struct {
 	Ports                                 []Port
 	Exposed                               []string // the ports of `expose`
 	Devices                               []string
-	FileOwners                            map[string]project.Owner
 	HasHealthcheck, HasLinks, HasSchedule bool
 
 	// Postgres is the major version in its image, or "". Package observe sets it. See project.PostgresOf.

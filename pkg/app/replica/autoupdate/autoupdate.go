@@ -180,7 +180,7 @@ func (u *autoUpdater) sweep(ctx context.Context, m *records.Cache, prefix string
 }
 
 func followsTag(s project.Service) bool {
-	return s.AutoUpdate() != "" && s.Tag() != "" && !s.IsStopped()
+	return s.AutoUpdate != "" && s.Tag() != "" && !s.IsStopped()
 }
 
 func (u *autoUpdater) servicesOf(ctx context.Context, c tags, name string, r rollout.Revision) ([]project.Service, error) {
@@ -269,7 +269,7 @@ func (c tags) checkTag(ctx context.Context, group string, services, due []projec
 // dueServices returns some that have one tag.
 func dueServices(services []project.Service, checks map[string]catalog.TagCheck, now time.Time) (due []project.Service) {
 	for _, s := range services {
-		schedule, err := cron.Parse(s.AutoUpdate())
+		schedule, err := cron.Parse(s.AutoUpdate)
 		if err != nil || !followsTag(s) || len(due) > 0 && s.Tag() != due[0].Tag() {
 			continue
 		}

@@ -21,7 +21,7 @@ func TestWhichImagesAreTakenUnattended(t *testing.T) {
 	image := func(digest string, volumes ...string) project.Image {
 		return project.Image{Name: "app:1", Pinned: "app:1@sha256:" + digest, Volumes: volumes}
 	}
-	web := project.Service{Name: "web", Images: []project.Image{image("old")}, Definition: project.NewDefinition(map[string]json.RawMessage{"depends_on": []byte(`{"migrate": {}, "db": {}}`)})}
+	web := project.Service{Name: "web", Images: []project.Image{image("old")}, Definition: project.Definition{"depends_on": []byte(`{"migrate": {}, "db": {}}`)}}
 	last := afterAttempt(afterAttempt(catalog.TagCheck{}, nil, "failed", "its content"), errors.New("not stored"), "new")
 	last = afterAttempt(last, errTooEarly, "new")
 	takes := func(found project.Lookup, beside project.Service) bool {
@@ -38,7 +38,7 @@ func TestWhichImagesAreTakenUnattended(t *testing.T) {
 	for _, beside := range []project.Service{{Name: "migrate", Once: true}, {Name: "other", Once: true, Images: web.Images}, {Name: "worker", Data: db.Data, Images: web.Images}} {
 		require.False(t, takes(fresh, beside), beside.Name)
 	}
-	front := project.Service{Name: "front", Images: []project.Image{{Name: "front:1", Pinned: "front:1"}}, Definition: project.NewDefinition(map[string]json.RawMessage{"depends_on": []byte(`{"web": {}}`)})}
+	front := project.Service{Name: "front", Images: []project.Image{{Name: "front:1", Pinned: "front:1"}}, Definition: project.Definition{"depends_on": []byte(`{"web": {}}`)}}
 	require.Contains(t, front.WhyNewImageIsIrreversible("shop", []project.Service{{Name: "migrate", Once: true}, web, front}), "the migration migrate")
 	require.NotEmpty(t, db.WhyNewImageIsIrreversible("shop", nil))
 	require.Empty(t, db.WhyNewImageIsIrreversible(project.ProxyGroup, nil))
@@ -52,7 +52,7 @@ func TestAFailedUpdateHasOneWarningThatOutlastsTheCoordinator(t *testing.T) {
 	}
 	web := project.Service{
 		Name: "web", Images: []project.Image{{Name: "app:1", Pinned: "app:1@sha256:old"}},
-		Definition: project.NewDefinition(map[string]json.RawMessage{project.AutoUpdateKey: []byte(`"0 0 * * *"`)}),
+		AutoUpdate: "0 0 * * *",
 	}
 	checks, err := json.Marshal(map[string]catalog.TagCheck{"web": {At: now, Digest: "old", Report: notTriedAgain}})
 	require.NoError(t, err)

@@ -67,7 +67,7 @@ func setsWindow(s project.Service, followers []project.Service) bool {
 // mayBegin reports whether a service on data may get what its tag stands for now. An update that has missed its window
 // waits for the next one.
 func mayBegin(s project.Service, t catalog.TagCheck, found project.Lookup, now time.Time) bool {
-	schedule, err := cron.Parse(s.AutoUpdate())
+	schedule, err := cron.Parse(s.AutoUpdate)
 	if err != nil {
 		return false
 	}

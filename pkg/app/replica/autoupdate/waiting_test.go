@@ -12,7 +12,7 @@ import (
 )
 
 func nightly() project.Service {
-	return project.Service{Name: "db", Images: []project.Image{{Name: "db:1"}}}.WithAutoUpdate("0 3 * * *")
+	return project.Service{Name: "db", Images: []project.Image{{Name: "db:1"}}, AutoUpdate: "0 3 * * *"}
 }
 
 func TestAnUpdateOnDataBeginsOnlyInItsWindowAndAfterADay(t *testing.T) {
@@ -23,7 +23,9 @@ func TestAnUpdateOnDataBeginsOnlyInItsWindowAndAfterADay(t *testing.T) {
 	}
 	require.False(t, mayBegin(nightly(), catalog.TagCheck{Candidate: "new", Age: 23 * time.Hour}, found, three))
 	require.False(t, mayBegin(nightly(), ripe, project.Lookup{Content: "newer"}, three))
-	require.False(t, mayBegin(nightly().WithAutoUpdate("soon"), ripe, found, three))
+	unreadable := nightly()
+	unreadable.AutoUpdate = "soon"
+	require.False(t, mayBegin(unreadable, ripe, found, three))
 }
 
 func TestOnlyTheSameNewImageGainsAge(t *testing.T) {

@@ -1,7 +1,6 @@
 package placement
 
 import (
-	"encoding/json"
 	"fmt"
 	"maps"
 	"strings"
@@ -17,7 +16,7 @@ import (
 
 func mounting(name, source string, data ...string) project.Service {
 	mounts := fmt.Appendf(nil, `[{"type": "bind", "source": %q}]`, source)
-	return project.Service{Name: name, Data: data, Definition: project.NewDefinition(map[string]json.RawMessage{"volumes": mounts})}
+	return project.Service{Name: name, Data: data, Definition: project.Definition{"volumes": mounts}}
 }
 
 // next returns the request that follows a placed one, on some nodes.
@@ -127,7 +126,7 @@ func TestAMovedTagOnDataIsSaid(t *testing.T) {
 
 func TestAPrivatePortThatIsTakenGetsADetourAndKeepsIt(t *testing.T) {
 	ports := `[{"host_ip": "127.198.19.1", "target": 5432, "published": "5432", "protocol": "tcp"}]`
-	db := project.Service{Name: "db", Claims: []string{project.PrivateClaim(5432, "tcp")}, Definition: project.NewDefinition(map[string]json.RawMessage{"ports": []byte(ports)})}
+	db := project.Service{Name: "db", Claims: []string{project.PrivateClaim(5432, "tcp")}, Definition: project.Definition{"ports": []byte(ports)}}
 	p := Request{}.next("n1", db)
 	require.Empty(t, p.Detours(map[string][]string{"n2": db.Claims}))
 	taken := map[string][]string{"n1": db.Claims, "n2": {"port 28000/tcp"}}
@@ -142,7 +141,7 @@ func TestAPrivatePortThatIsTakenGetsADetourAndKeepsIt(t *testing.T) {
 func TestAClosedPortGetsADetourFromItsNumberOnTheNode(t *testing.T) {
 	closed := func(published string, target uint16) project.Service {
 		ports := fmt.Sprintf(`[{"target": %d, "published": %q, "protocol": "tcp"}]`, target, published)
-		s := project.Service{Name: "db", Claims: []string{"port " + published + "/tcp"}, Definition: project.NewDefinition(map[string]json.RawMessage{"ports": []byte(ports)})}
+		s := project.Service{Name: "db", Claims: []string{"port " + published + "/tcp"}, Definition: project.Definition{"ports": []byte(ports)}}
 		return s.WithClosedPorts(map[project.Port]project.Guard{s.Ports()[0]: project.OfDatabase})
 	}
 	db := closed("5433", 5432)

@@ -5,7 +5,6 @@ import (
 	"bytes"
 	"context"
 	"encoding/binary"
-	"encoding/json"
 	"net"
 	"path"
 	"slices"
@@ -95,7 +94,7 @@ func NewRepository(t *testing.T) (r *repository.Repository, e *resticEngine, dir
 	o := e.Operation(state.OperationJournal{})
 	o.Node.Docker = SilentCli{Boxd: e}
 	s := project.Service{Name: "db", Images: []project.Image{{}}, Data: []string{dir}}
-	s.Definition = project.NewDefinition(map[string]json.RawMessage{"volumes": spec.Encode([]spec.VolumeEntry{{Type: "bind", Source: dir, Target: "/data"}})})
+	s.Definition = project.Definition{"volumes": spec.Encode([]spec.VolumeEntry{{Type: "bind", Source: dir, Target: "/data"}})}
 	owner := transfer.Owner{Cluster: "ours", Group: "shop", Service: "db"}
 	return &repository.Repository{Op: o, Settings: &project.Backup{Repository: "rest:first"}, Service: s, Owner: owner}, e, dir
 }

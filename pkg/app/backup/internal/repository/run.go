@@ -9,6 +9,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"maps"
 	"path"
 	"slices"
 	"strings"
@@ -141,6 +142,7 @@ func (r *Repository) Run(ctx context.Context, one Run) error {
 	for began := time.Now(); ; {
 		err := r.RunOnce(ctx, one)
 		if errors.Is(err, restic.ErrPassword) && r.Settings.MisreadPassword != "" {
+			r.Settings.Environment = maps.Clone(r.Settings.Environment) // the service shares it
 			r.Settings.Environment[project.PasswordVariable], r.Settings.MisreadPassword, r.IsMisread = r.Settings.MisreadPassword, "", true
 			continue
 		}

@@ -17,7 +17,6 @@ import (
 	"github.com/corebox-os/corebox/pkg/app/reconcile/state"
 	"github.com/corebox-os/corebox/pkg/model/project"
 	"github.com/corebox-os/corebox/pkg/testbed/fsynctest"
-	"github.com/corebox-os/corebox/pkg/testbed/projecttest"
 )
 
 func TestWhichErrorsOfPsqlFailARestore(t *testing.T) {
@@ -78,7 +77,7 @@ func TestATrialGetsNothingOfTheNode(t *testing.T) {
 	u := setup{arrivals: []staging.Arrival{{Location: locate.Location{Mount: transfer.Mount{Target: "/data"}}, Staged: "/scratch"}}, isTrial: true, skipsInit: true, memory: 1000}
 	for _, u.hasData = range []bool{false, true} {
 		isolated, withheld := u.isolate(s, "shop")
-		keys := projecttest.Keys(isolated)
+		keys := isolated.Definition
 		delete(keys, "labels")
 		require.Equal(t, "cap_add", withheld)
 		require.JSONEq(t, `{"image": "db", "network_mode": "none", "cpus": 1, "mem_limit": 1000, "pids_limit": 4096, "oom_score_adj": 1000,

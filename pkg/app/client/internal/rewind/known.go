@@ -43,22 +43,20 @@ func repositoryOf(reference string) string {
 
 // differences does not go by Summary, which a definition can state for itself.
 func differences(a, b project.Service) (keys []string) {
-	for _, key := range project.ChangedKeys(a, b) {
-		isBackup := key == project.TasksKey && a.DeclaredTasks().Backup != nil
-		if key != "image" && !isBackup {
-			keys = append(keys, key)
-		}
+	if a.DeclaredTasks.Backup != nil {
+		b.DeclaredTasks = a.DeclaredTasks
 	}
+	keys = slices.DeleteFunc(project.ChangedKeys(a, b), func(key string) bool { return key == "image" })
 	if !bytes.Equal(belongings(a), belongings(b)) {
 		keys = append(keys, "its files, volumes, networks or secrets")
 	}
 	return keys
 }
 
-// belongings encodes what a service has beside its keys and its images.
+// belongings encodes what a service has beside its keys, its settings and its images.
 func belongings(s project.Service) []byte {
 	s.Files = s.Sums()
-	s.Definition, s.Images, s.Hidden, s.Archive = project.Definition{}, nil, nil, nil
+	s.Definition, s.Settings, s.Images, s.Hidden, s.Archive = nil, project.Settings{}, nil, nil, nil
 	text, _ := json.Marshal(s) // it was JSON before
 	return text
 }
@@ -74,7 +72,7 @@ func (k Known) HasCommandsOf(s project.Service) bool {
 
 // CommandsOf returns the commands that a service's file gives for a dump, with a repository of its own or for the cluster's.
 func CommandsOf(s project.Service) (dump, restore []string) {
-	if b := s.DeclaredTasks().Backup; b != nil {
+	if b := s.DeclaredTasks.Backup; b != nil {
 		return b.Dump, b.Restore
 	}
 	return s.BackupOptions().Dump, s.BackupOptions().Restore
