@@ -10,6 +10,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"github.com/corebox-os/corebox/pkg/app/backup/internal/filechange"
 	"github.com/corebox-os/corebox/pkg/app/backup/internal/frozen"
 )
 
@@ -41,13 +42,14 @@ func (f *file) unsettled() file {
 	return other
 }
 
-// isUnchangedIn reports whether a later scan proves that nothing has written to a file. It leaves out the file system's
-// number, which a reboot may change.
+// stamp leaves out the file system's number, which a reboot may change.
+func (f *file) stamp() filechange.Stamp {
+	return filechange.Stamp{Inode: f.Number, Mode: f.Mode, Size: f.Size, Modified: f.Modified, Changed: f.Changed, IsSettled: f.IsSettled}
+}
+
+// isUnchangedIn reports whether a later scan proves that nothing has written to a file.
 func (f *file) isUnchangedIn(later *file) bool {
-	if f == nil || !f.IsSettled {
-		return false
-	}
-	return f.Number == later.Number && f.Changed == later.Changed && f.Modified == later.Modified && f.Size == later.Size && f.Mode == later.Mode
+	return f != nil && filechange.IsUnchanged(f.stamp(), later.stamp().Version)
 }
 
 func byName(files []file) map[string]*file {

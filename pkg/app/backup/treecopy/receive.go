@@ -179,3 +179,12 @@ func (r receiver) setXattrs(file string, wanted []Xattr) error {
 	}
 	return nil
 }
+
+func syncFileSystem(name string) error {
+	file, err := os.OpenFile(name, os.O_RDONLY|unix.O_NOFOLLOW|unix.O_NONBLOCK, 0)
+	if err != nil {
+		return err
+	}
+	defer func() { _ = file.Close() }() // it was only read
+	return unix.Syncfs(int(file.Fd()))
+}

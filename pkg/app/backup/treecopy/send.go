@@ -18,15 +18,15 @@ import (
 	"time"
 
 	"golang.org/x/sys/unix"
-)
 
-// granularity is the most by which a file's change time may be earlier than its last write.
-const granularity = 2 * time.Second
+	"github.com/corebox-os/corebox/pkg/app/backup/internal/filechange"
+)
 
 // A Source is one tree, and what the receiver has of it. After an error it is of no further use.
 type Source struct {
 	path        string
 	granularity time.Duration
+	barrier     filechange.Barrier // of the latest pass that was not the last
 	seed        maphash.Seed
 	top         *entry
 	skips       func(name string, isDir bool) bool // may be nil
@@ -35,7 +35,7 @@ type Source struct {
 
 // NewSource takes an absolute path without symbolic links.
 func NewSource(path string) *Source {
-	return &Source{path: path, granularity: granularity, seed: maphash.MakeSeed()}
+	return &Source{path: path, granularity: filechange.Granularity, seed: maphash.MakeSeed()}
 }
 
 // LeaveOut makes the following passes neither visit nor copy the entries for which skips is true.
@@ -52,30 +52,18 @@ func (s *Source) isKept(name string, e *entry) bool {
 
 // An entry is a file as the receiver has it.
 type entry struct {
-	kind uint32 // S_IFMT, or 0 for a further hard link
-	// version is the zero value if the file may change again without getting another.
-	version  version
+	kind     uint32 // S_IFMT, or 0 for a further hard link
+	stamp    filechange.Stamp
 	blocks   []uint64 // their hashes
 	children map[string]*entry
-}
-
-type version struct {
-	inode             [2]uint64
-	size              int64
-	modified, changed unix.Timespec
-}
-
-func versionOf(info *unix.Stat_t) version {
-	return version{[2]uint64{info.Dev, info.Ino}, info.Size, info.Mtim, info.Ctim}
 }
 
 type pass struct {
 	*Source
 	out           io.Writer
 	isLast        bool
-	settledBefore time.Time
 	steps         int
-	linked        map[[2]uint64]string // the first path of each file that has several
+	linked        map[filechange.ID]string // the first path of each file that has several
 	buffer, zeros []byte
 }
 
@@ -93,15 +81,11 @@ func (s *Source) Send(ctx context.Context, out io.Writer, isLast bool) error {
 	}
 	defer func() { _ = unix.Close(parent) }() // it was only read
 	p := &pass{
-		Source: s, out: out, isLast: isLast, settledBefore: time.Now().Add(-s.granularity),
-		linked: map[[2]uint64]string{}, buffer: make([]byte, blockSize), zeros: make([]byte, blockSize),
+		Source: s, out: out, isLast: isLast,
+		linked: map[filechange.ID]string{}, buffer: make([]byte, blockSize), zeros: make([]byte, blockSize),
 	}
 	if !isLast {
-		// A write through mmap sets the change time only if its page was clean. So all pages are
-		// cleaned AFTER settledBefore, and BEFORE they are read.
-		if err := syncFileSystem(s.path); err != nil {
-			return fmt.Errorf("cannot sync %s: %w", s.path, err)
-		}
+		s.barrier = filechange.NewBarrier(time.Now().Add(-s.granularity))
 	}
 	s.top, err = p.visit(ctx, parent, filepath.Base(s.path), ".", s.top)
 	if err != nil {
@@ -110,13 +94,12 @@ func (s *Source) Send(ctx context.Context, out io.Writer, isLast bool) error {
 	return p.send(step{Verb: endPass})
 }
 
-func syncFileSystem(name string) error {
-	file, err := os.OpenFile(name, os.O_RDONLY|unix.O_NOFOLLOW|unix.O_NONBLOCK, 0)
-	if err != nil {
-		return err
+// sync does nothing in the last pass, which does not wait for the disk.
+func (p *pass) sync(file *os.File, device uint64) error {
+	if p.isLast {
+		return nil
 	}
-	defer func() { _ = file.Close() }() // it was only read
-	return unix.Syncfs(int(file.Fd()))
+	return p.barrier.Sync(int(file.Fd()), device)
 }
 
 func (p *pass) send(s step) error {
@@ -135,7 +118,7 @@ func (p *pass) visit(ctx context.Context, dir int, base, name string, old *entry
 	switch _, isNamed := errors.AsType[*fs.PathError](err); {
 	case wasReplaced && !p.isLast, err == nil && now == nil:
 		// A later hard link cannot refer to a file that goes with its directory.
-		maps.DeleteFunc(p.linked, func(_ [2]uint64, first string) bool { return strings.HasPrefix(first, name+"/") })
+		maps.DeleteFunc(p.linked, func(_ filechange.ID, first string) bool { return strings.HasPrefix(first, name+"/") })
 		return nil, p.send(step{Verb: remove, Path: []byte(name)})
 	case err != nil && !isNamed:
 		return nil, &fs.PathError{Op: "at", Path: name, Err: err}
@@ -148,7 +131,7 @@ func (p *pass) update(ctx context.Context, dir int, base, name string, old *entr
 	if err := unix.Fstatat(dir, base, &info, unix.AT_SYMLINK_NOFOLLOW); err != nil {
 		return nil, err
 	}
-	now, kind := versionOf(&info), info.Mode&unix.S_IFMT
+	now, kind := filechange.VersionOf(&info), info.Mode&unix.S_IFMT
 	if kind == unix.S_IFLNK && name == "." { // whoever mounts the copy would follow it
 		return nil, errors.New("it was replaced by a symbolic link")
 	}
@@ -158,11 +141,11 @@ func (p *pass) update(ctx context.Context, dir int, base, name string, old *entr
 	if name != "." && p.skips != nil && p.skips(name, kind == unix.S_IFDIR) {
 		return nil, nil
 	}
-	if first, isKnown := p.linked[now.inode]; isKnown && kind != unix.S_IFDIR && info.Nlink > 1 {
+	if first, isKnown := p.linked[now.ID]; isKnown && kind != unix.S_IFDIR && info.Nlink > 1 {
 		return &entry{}, p.send(step{Verb: hardLink, Path: []byte(name), Target: []byte(first)})
 	}
 	e, stepsBefore := old, p.steps
-	isSame := old != nil && old.version == now
+	isSame := old != nil && filechange.IsUnchanged(old.stamp, now)
 	hasContent := kind == unix.S_IFDIR || kind == unix.S_IFREG
 	canUpdate := old != nil && old.kind == kind && hasContent
 	if !isSame && !canUpdate {
@@ -174,7 +157,7 @@ func (p *pass) update(ctx context.Context, dir int, base, name string, old *entr
 	var err error
 	switch {
 	case kind == unix.S_IFDIR:
-		err = p.sendChildren(ctx, dir, base, name, e)
+		err = p.sendChildren(ctx, dir, base, name, e, now.Device)
 	case kind == unix.S_IFREG && !isSame:
 		info.Size, err = p.sendBlocks(ctx, dir, base, name, e, now)
 	}
@@ -184,12 +167,11 @@ func (p *pass) update(ctx context.Context, dir int, base, name string, old *entr
 	if err != nil {
 		return nil, err
 	}
-	e.version = version{}
-	if time.Unix(info.Ctim.Unix()).Before(p.settledBefore) {
-		e.version = now
+	if !isSame {
+		e.stamp = p.barrier.Stamp(now)
 	}
 	if kind != unix.S_IFDIR && info.Nlink > 1 {
-		p.linked[now.inode] = name
+		p.linked[now.ID] = name
 	}
 	return e, nil
 }
@@ -222,12 +204,15 @@ func openAt(dir int, base string, flags int) (*os.File, error) {
 	return os.NewFile(uintptr(fd), base), nil
 }
 
-func (p *pass) sendChildren(ctx context.Context, parent int, base, name string, e *entry) error {
+func (p *pass) sendChildren(ctx context.Context, parent int, base, name string, e *entry, device uint64) error {
 	dir, err := openAt(parent, base, unix.O_RDONLY|unix.O_DIRECTORY)
 	if err != nil {
 		return err
 	}
 	defer func() { _ = dir.Close() }() // it was only read
+	if err := p.sync(dir, device); err != nil {
+		return err
+	}
 	bases, err := dir.Readdirnames(-1)
 	if err != nil {
 		return err
@@ -260,7 +245,7 @@ func (p *pass) sendChildren(ctx context.Context, parent int, base, name string, 
 }
 
 // sendBlocks returns the size that the receiver's file must have.
-func (p *pass) sendBlocks(ctx context.Context, dir int, base, name string, e *entry, expected version) (size int64, err error) {
+func (p *pass) sendBlocks(ctx context.Context, dir int, base, name string, e *entry, expected filechange.Version) (size int64, err error) {
 	file, err := openAt(dir, base, unix.O_RDONLY|unix.O_NONBLOCK)
 	if err != nil {
 		return 0, err
@@ -270,15 +255,18 @@ func (p *pass) sendBlocks(ctx context.Context, dir int, base, name string, e *en
 	if err := unix.Fstat(int(file.Fd()), &info); err != nil {
 		return 0, err
 	}
-	if versionOf(&info).inode != expected.inode || info.Mode&unix.S_IFMT != unix.S_IFREG {
+	if filechange.VersionOf(&info).ID != expected.ID || info.Mode&unix.S_IFMT != unix.S_IFREG {
 		return 0, errChanged
+	}
+	if err := p.sync(file, expected.Device); err != nil { // it may be the top, or a mount
+		return 0, err
 	}
 	// A write sets the change time only as it begins, however long it takes. This waits for the lock that it holds.
 	_, _ = file.Seek(0, unix.SEEK_DATA) // it fails for a file without data
 	old := e.blocks
 	e.blocks = nil
-	for size < expected.size && size%blockSize == 0 && ctx.Err() == nil {
-		n, err := file.ReadAt(p.buffer[:min(blockSize, expected.size-size)], size)
+	for size < expected.Size && size%blockSize == 0 && ctx.Err() == nil {
+		n, err := file.ReadAt(p.buffer[:min(blockSize, expected.Size-size)], size)
 		if err != nil && err != io.EOF {
 			return 0, err
 		}
@@ -299,7 +287,7 @@ func (p *pass) sendBlocks(ctx context.Context, dir int, base, name string, e *en
 	if err := unix.Fstat(int(file.Fd()), &info); err != nil {
 		return 0, err
 	}
-	if p.isLast && versionOf(&info) != expected {
+	if p.isLast && filechange.VersionOf(&info) != expected {
 		return 0, errChanged
 	}
 	return size, context.Cause(ctx)
@@ -329,7 +317,7 @@ func Count(top string) (files int) {
 
 // UsageWithout is Usage for a source that has got skips through LeaveOut. Nil skips nothing.
 func UsageWithout(top string, skips func(name string, isDir bool) bool) (total int64) {
-	counted := map[[2]uint64]bool{}
+	counted := map[filechange.ID]bool{}
 	_ = filepath.WalkDir(top, func(name string, file fs.DirEntry, _ error) error { // a copy reports what fails
 		if name == top+"/"+LostAndFound && IsMountPoint(top) {
 			return fs.SkipDir
@@ -343,11 +331,11 @@ func UsageWithout(top string, skips func(name string, isDir bool) bool) (total i
 			return nil
 		}
 		var info unix.Stat_t
-		if unix.Lstat(name, &info) != nil || counted[versionOf(&info).inode] {
+		if unix.Lstat(name, &info) != nil || counted[filechange.VersionOf(&info).ID] {
 			return nil
 		}
 		if info.Nlink > 1 {
-			counted[versionOf(&info).inode] = true
+			counted[filechange.VersionOf(&info).ID] = true
 		}
 		total += info.Blocks * 512
 		return nil

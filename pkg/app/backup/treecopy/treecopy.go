@@ -2,6 +2,7 @@
 // Each pass sends only the blocks that have changed since the pass before. The last pass must come
 // AFTER all writers have stopped, and only then is the copy exact: content, holes, hard links,
 // owners, modes, extended attributes and modification times. Sockets are left out.
+// A pass reads each file again, unless package filechange proves it unchanged.
 //
 // The source remembers what it has sent, so the receiver says nothing, and a copy cannot be resumed.
 // Neither side follows a symbolic link. It runs in the helper process. Package session calls it for moves,

@@ -17,6 +17,7 @@ import (
 	"github.com/stretchr/testify/require"
 	"golang.org/x/sys/unix"
 
+	"github.com/corebox-os/corebox/pkg/app/backup/internal/filechange"
 	"github.com/corebox-os/corebox/pkg/testbed/need"
 )
 
@@ -188,9 +189,13 @@ func TestOnlyChangedBlocksAreSentAgain(t *testing.T) {
 	require.NoError(t, os.WriteFile(c.path+"/table", content, 0o600))
 	require.NoError(t, os.WriteFile(c.path+"/sparse", nil, 0o600))
 	require.NoError(t, os.Truncate(c.path+"/sparse", 64*blockSize))
-	require.InDelta(t, len(content), c.pass(true), 4096)
+	require.InDelta(t, len(content), c.pass(false), 4096)
 	require.Less(t, Usage(c.copy), int64(len(content)+blockSize))
-	require.Equal(t, len("{\"Verb\":\"end\"}\n"), c.pass(true))
+	dir, err := os.Open(c.path)
+	require.NoError(t, err)
+	isIdle := c.pass(true) == len("{\"Verb\":\"end\"}\n")
+	require.Equal(t, filechange.IsTrusted(int(dir.Fd())), isIdle, "elsewhere the attributes are sent again")
+	require.NoError(t, dir.Close())
 
 	content[5*blockSize] = '!'
 	require.NoError(t, os.WriteFile(c.path+"/table", content, 0o600))
@@ -199,20 +204,44 @@ func TestOnlyChangedBlocksAreSentAgain(t *testing.T) {
 	require.Equal(t, list(t, c.path), list(t, c.copy))
 }
 
+// The second write finds its page dirty, unless a sync has cleaned it, and so leaves the file's times as they are.
+func tempDirIn(t *testing.T, parent string) string {
+	dir, err := os.MkdirTemp(parent, "treecopy")
+	require.NoError(t, err)
+	t.Cleanup(func() { require.NoError(t, os.RemoveAll(dir)) })
+	return dir
+}
+
 func TestWritesThroughMmapAreFound(t *testing.T) {
-	c := newCopier(t)
-	file, err := os.Create(c.path + "/db")
-	require.NoError(t, err)
-	defer func() { require.NoError(t, file.Close()) }()
-	require.NoError(t, file.Truncate(4096))
-	page, err := unix.Mmap(int(file.Fd()), 0, 4096, unix.PROT_WRITE, unix.MAP_SHARED)
-	require.NoError(t, err)
-	page[0] = 1
-	c.pass(false)
-	page[0] = 2
-	require.NoError(t, unix.Munmap(page))
-	c.pass(true)
-	require.Equal(t, list(t, c.path), list(t, c.copy))
+	for name, test := range map[string]struct {
+		parent, top string
+		granularity time.Duration
+	}{
+		"a directory":          {os.TempDir(), ".", filechange.Granularity},
+		"a directory on tmpfs": {"/dev/shm", ".", filechange.Granularity},
+		"a single file":        {os.TempDir(), "db", 0},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			dir := tempDirIn(t, test.parent)
+			c := copier{NewSource(filepath.Join(dir, test.top)), t, tempDirIn(t, "/dev/shm") + "/copy"} // the receiver must not sync the source
+			c.granularity = test.granularity
+			file, err := os.Create(dir + "/db")
+			require.NoError(t, err)
+			defer func() { require.NoError(t, file.Close()) }()
+			require.NoError(t, file.Truncate(4096))
+			page, err := unix.Mmap(int(file.Fd()), 0, 4096, unix.PROT_WRITE, unix.MAP_SHARED)
+			require.NoError(t, err)
+
+			page[0] = 1
+			time.Sleep(test.granularity + 50*time.Millisecond) // a younger file is read again anyway
+			c.pass(false)
+			page[0] = 2 // sets no time if the page is still dirty
+			require.NoError(t, unix.Munmap(page))
+			c.pass(true)
+			require.Equal(t, list(t, c.path), list(t, c.copy))
+		})
+	}
 }
 
 func TestASingleFile(t *testing.T) {

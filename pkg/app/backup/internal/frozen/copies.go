@@ -17,6 +17,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"github.com/corebox-os/corebox/pkg/app/backup/internal/filechange"
 	"github.com/corebox-os/corebox/pkg/app/backup/treecopy"
 )
 
@@ -45,11 +46,11 @@ var ErrUnprepared = errors.New("large files have changed just before the pause")
 
 // A fileCopy has only the content of a file. All hard links share it.
 type fileCopy struct {
-	path    string
-	version version // the zero value if the file may have changed without getting another
-	size    int64
-	seed    maphash.Seed
-	blocks  []uint64 // their hashes
+	path   string
+	stamp  filechange.Stamp
+	size   int64
+	seed   maphash.Seed
+	blocks []uint64 // their hashes
 }
 
 func (v *View) newCopy() *fileCopy {
@@ -62,7 +63,7 @@ func (v *View) newCopy() *fileCopy {
 func (v *View) Settle(ctx context.Context, bytes int64) error {
 	var unsettled int64
 	v.top.walk(func(n *node) bool {
-		if n.isRegular() && !n.isSettled && !n.isRewritten {
+		if n.isRegular() && !n.IsSettled && !n.isRewritten {
 			unsettled += n.usage
 		}
 		return true
@@ -78,27 +79,27 @@ func (v *View) Settle(ctx context.Context, bytes int64) error {
 }
 
 // choose returns a name of each file that needs a copy.
-func (v *View) choose(c Choice) map[fileID]*node {
-	chosen := map[fileID]*node{}
+func (v *View) choose(c Choice) map[filechange.ID]*node {
+	chosen := map[filechange.ID]*node{}
 	var used int64
 	take := func(n *node) {
-		if chosen[n.fileID] == nil {
-			chosen[n.fileID] = n
+		if chosen[n.ID] == nil {
+			chosen[n.ID] = n
 			used += n.usage
 		}
 	}
 	var restless, others []*node
 	yesterday := v.scanned.Add(-24 * time.Hour).Unix()
 	v.top.walk(func(n *node) bool {
-		isNew := time.Unix(0, n.changed).After(c.Since)
-		wasLost := slices.ContainsFunc(c.Lost, func(l Lost) bool { return l.files[n.fileID] })
+		isNew := time.Unix(0, n.Changed).After(c.Since)
+		wasLost := slices.ContainsFunc(c.Lost, func(l Lost) bool { return l.files[n.ID] })
 		switch {
 		case v.isKept(n):
 			return false
 		case !n.isRegular():
-		case !n.isSettled || v.copies[n.fileID] != nil:
+		case !n.IsSettled || v.copies[n.ID] != nil:
 			take(n)
-		case wasLost, isNew && n.isRewritten && n.modified.Sec > yesterday:
+		case wasLost, isNew && n.isRewritten && n.Modified.Sec > yesterday:
 			restless = append(restless, n)
 		case isNew:
 			others = append(others, n)
@@ -106,7 +107,7 @@ func (v *View) choose(c Choice) map[fileID]*node {
 		return true
 	})
 	fill := func(candidates []*node, space int64) {
-		slices.SortFunc(candidates, func(a, b *node) int { return cmp.Compare(b.changed, a.changed) })
+		slices.SortFunc(candidates, func(a, b *node) int { return cmp.Compare(b.Changed, a.Changed) })
 		for _, n := range candidates {
 			hasInode := c.Files == 0 || int64(len(chosen)) < c.Files
 			if hasInode && used+n.usage <= space {
@@ -139,7 +140,7 @@ func (v *View) Copy(ctx context.Context, c Choice, isLast bool) error {
 	}
 	buffer, zeros := make([]byte, blockSize), make([]byte, blockSize)
 	for _, n := range chosen {
-		if have := v.copies[n.fileID]; have != nil && have.version == n.version {
+		if have := v.copies[n.ID]; have != nil && filechange.IsUnchanged(have.stamp, n.Version) {
 			continue
 		}
 		err := v.copyFile(ctx, n, buffer, zeros)
@@ -155,13 +156,13 @@ func (v *View) Copy(ctx context.Context, c Choice, isLast bool) error {
 		if v.isKept(n) {
 			return false
 		}
-		n.copy = v.copies[n.fileID]
+		n.copy = v.copies[n.ID]
 		return true
 	})
 	return context.Cause(ctx)
 }
 
-func (v *View) uncopied(chosen map[fileID]*node) (bytes int64) {
+func (v *View) uncopied(chosen map[filechange.ID]*node) (bytes int64) {
 	for id, n := range chosen {
 		if v.copies[id] == nil {
 			bytes += n.usage
@@ -172,9 +173,9 @@ func (v *View) uncopied(chosen map[fileID]*node) (bytes int64) {
 
 // takeAsCopied makes the manifest agree with the copy of a file that has changed since the scan, in case it is kept.
 func (v *View) takeAsCopied(n *node) {
-	n.isSettled = false
-	if c := v.copies[n.fileID]; c != nil {
-		n.size = c.size
+	n.IsSettled = false
+	if c := v.copies[n.ID]; c != nil {
+		n.Size = c.size
 		return
 	}
 	n.parent.children = slices.DeleteFunc(n.parent.children, func(other *node) bool { return other == n })
@@ -189,26 +190,26 @@ func (v *View) copyFile(ctx context.Context, n *node, buffer, zeros []byte) (err
 	defer func() { _ = from.Close() }() // it was only read
 	// A write sets the change time only as it begins, however long it takes. This waits for the lock that it holds.
 	_, _ = from.Seek(0, unix.SEEK_DATA) // it fails for a file without data
-	if v.copies[n.fileID] == nil {
-		v.copies[n.fileID] = v.newCopy()
+	if v.copies[n.ID] == nil {
+		v.copies[n.ID] = v.newCopy()
 	}
-	c := v.copies[n.fileID]
+	c := v.copies[n.ID]
 	to, err := os.OpenFile(c.path, os.O_WRONLY|os.O_CREATE, 0o600)
 	if err != nil {
 		return err
 	}
 	defer func() { err = cmp.Or(to.Close(), err) }()
 	old := c.blocks
-	c.version, c.blocks = version{}, nil
+	c.stamp, c.blocks = filechange.Stamp{}, nil
 	var size int64
 	holes, ofZeros := treecopy.Holes{File: from}, sync.OnceValue(func() uint64 { return maphash.Bytes(c.seed, zeros) })
-	for size < n.size && size%blockSize == 0 {
-		isInHole := size+blockSize <= n.size && holes.Has(size, blockSize)
+	for size < n.Size && size%blockSize == 0 {
+		isInHole := size+blockSize <= n.Size && holes.Has(size, blockSize)
 		if isInHole && (len(c.blocks) >= len(old) || old[len(c.blocks)] == ofZeros()) { // and the copy has zeros there
 			c.blocks, size = append(c.blocks, ofZeros()), size+blockSize
 			continue
 		}
-		length, err := from.ReadAt(buffer[:min(blockSize, n.size-size)], size)
+		length, err := from.ReadAt(buffer[:min(blockSize, n.Size-size)], size)
 		if err != nil && !errors.Is(err, io.EOF) || ctx.Err() != nil {
 			return cmp.Or(context.Cause(ctx), err)
 		}
@@ -233,9 +234,7 @@ func (v *View) copyFile(ctx context.Context, n *node, buffer, zeros []byte) (err
 	if err := checkVersion(from, n); err != nil {
 		return err
 	}
-	if n.isSettled {
-		c.version = n.version
-	}
+	c.stamp = n.Stamp
 	return nil
 }
 
@@ -251,7 +250,7 @@ func (v *View) openInPlace(n *node) (*os.File, error) {
 	if err != nil {
 		return nil, err
 	}
-	if versionOf(&info).fileID != n.fileID || info.Mode&unix.S_IFMT != unix.S_IFREG {
+	if versionOf(&info).ID != n.ID || info.Mode&unix.S_IFMT != unix.S_IFREG {
 		return nil, errChanged
 	}
 	return os.OpenFile(fmt.Sprint("/proc/self/fd/", handle), os.O_RDONLY|unix.O_NONBLOCK, 0)
@@ -260,7 +259,7 @@ func (v *View) openInPlace(n *node) (*os.File, error) {
 // checkVersion must come AFTER a read. A writer sets the change time before it touches the content.
 func checkVersion(file *os.File, n *node) error {
 	info, err := stat(int(file.Fd()), "")
-	if err == nil && versionOf(&info) != n.version {
+	if err == nil && versionOf(&info) != n.Version {
 		return errChanged
 	}
 	return err
@@ -282,9 +281,9 @@ func (v *View) read(n *node, buffer []byte, offset int64) error {
 		v.mu.Lock()
 		defer v.mu.Unlock()
 		if v.lost.files == nil {
-			v.lost = Lost{Example: n.path(), files: map[fileID]bool{}}
+			v.lost = Lost{Example: n.path(), files: map[filechange.ID]bool{}}
 		}
-		v.lost.files[n.fileID] = true
+		v.lost.files[n.ID] = true
 	}
 	return err
 }

@@ -9,6 +9,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"github.com/corebox-os/corebox/pkg/app/backup/internal/filechange"
 	"github.com/corebox-os/corebox/pkg/app/backup/treecopy"
 )
 
@@ -16,13 +17,13 @@ import (
 
 // Usage returns about how much space the entries take, without those for which skips is true.
 func (v *View) Usage(skips func(name string, isDir bool) bool) (total int64) {
-	counted := map[fileID]bool{}
+	counted := map[filechange.ID]bool{}
 	v.top.walk(func(n *node) bool {
-		if n != v.top && skips != nil && skips(n.path(), n.isDir()) || counted[n.fileID] {
+		if n != v.top && skips != nil && skips(n.path(), n.isDir()) || counted[n.ID] {
 			return false
 		}
 		if n.links > 1 && !n.isDir() {
-			counted[n.fileID] = true
+			counted[n.ID] = true
 		}
 		total += n.usage
 		return true
@@ -33,7 +34,7 @@ func (v *View) Usage(skips func(name string, isDir bool) bool) (total int64) {
 // Count returns how many names of regular files and symbolic links the view has.
 func (v *View) Count() (files, links int) {
 	v.top.walk(func(n *node) bool {
-		switch n.mode & unix.S_IFMT {
+		switch n.Mode & unix.S_IFMT {
 		case unix.S_IFREG:
 			files++
 		case unix.S_IFLNK:
@@ -78,8 +79,9 @@ func (v *View) Put(dir, base string, content []byte) error {
 		return &fs.PathError{Op: "write", Path: dir, Err: fs.ErrNotExist}
 	}
 	size := int64(len(content))
-	n := &node{name: base, parent: parent, usage: size, mode: unix.S_IFREG | 0o600, uid: parent.uid, gid: parent.gid, links: 1}
-	n.version = version{fileID: fileID{inode: uint64(v.made)}, size: size, modified: unix.NsecToTimespec(v.scanned.UnixNano())} // no device is 0
+	n := &node{name: base, parent: parent, usage: size, uid: parent.uid, gid: parent.gid, links: 1}
+	n.ID = filechange.ID{Inode: uint64(v.made)} // no device is 0
+	n.Mode, n.Size, n.Modified = unix.S_IFREG|0o600, size, unix.NsecToTimespec(v.scanned.UnixNano())
 	n.copy = v.newCopy()
 	parent.children = append(slices.DeleteFunc(parent.children, func(c *node) bool { return c.name == base }), n)
 	slices.SortFunc(parent.children, byName)
@@ -93,7 +95,7 @@ type Entry struct {
 	FileSystem, Number uint64 // the device and the number of its inode
 	Changed            int64  // in nanoseconds
 	Usage              int64
-	IsSettled          bool // see the package's comment
+	IsSettled          bool // see package filechange
 	IsRewritten        bool // it was modified long after it was created
 	IsCopied           bool // the view has a copy of its content
 }
@@ -102,10 +104,10 @@ type Entry struct {
 func (v *View) Entries() (all []Entry) {
 	v.top.walk(func(n *node) bool {
 		e := Entry{
-			Name: n.path(), FileSystem: n.device, Number: n.inode, Changed: n.changed, Usage: n.usage,
-			IsSettled: n.isSettled, IsRewritten: n.isRewritten, IsCopied: n.copy != nil,
+			Name: n.path(), FileSystem: n.Device, Number: n.Inode, Changed: n.Changed, Usage: n.usage,
+			IsSettled: n.IsSettled, IsRewritten: n.isRewritten, IsCopied: n.copy != nil,
 		}
-		e.Inode = treecopy.Inode{Mode: n.mode, UID: n.uid, GID: n.gid, Size: n.size, Modified: n.modified}
+		e.Inode = treecopy.Inode{Mode: n.Mode, UID: n.uid, GID: n.gid, Size: n.Size, Modified: n.Modified}
 		if n.rare != nil {
 			packed := n.rare.device
 			e.Xattrs, e.Target, e.Device = n.rare.xattrs, n.rare.target, unix.Mkdev(packed>>8&0xfff, packed&0xff|packed>>12&^0xff)
@@ -130,7 +132,7 @@ func (v *View) Read(name string, read func(*io.SectionReader) error) error {
 	defer func() { _ = file.Close() }() // it was only read
 
 	_, _ = file.Seek(0, unix.SEEK_DATA) // see copyFile
-	if err := read(io.NewSectionReader(file, 0, n.size)); err != nil {
+	if err := read(io.NewSectionReader(file, 0, n.Size)); err != nil {
 		return err
 	}
 	if n.copy != nil {

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"slices"
 
+	"github.com/corebox-os/corebox/pkg/app/backup/internal/filechange"
 	"github.com/corebox-os/corebox/pkg/app/backup/treecopy"
 )
 
@@ -13,10 +14,10 @@ const LinkAttribute = "trusted.corebox.inode"
 
 // markLinks also drops the attribute that a file has from a restore which has not removed it.
 func (v *View) markLinks() {
-	names := map[fileID]uint32{}
+	names := map[filechange.ID]uint32{}
 	v.top.walk(func(n *node) bool {
 		if n.isRegular() && n.links > 1 {
-			names[n.fileID]++
+			names[n.ID]++
 		}
 		return true
 	})
@@ -24,13 +25,13 @@ func (v *View) markLinks() {
 		if n.rare != nil {
 			n.rare.xattrs = slices.DeleteFunc(n.rare.xattrs, func(x treecopy.Xattr) bool { return string(x.Name) == LinkAttribute })
 		}
-		if inside := names[n.fileID]; inside == 0 || inside >= n.links {
+		if inside := names[n.ID]; inside == 0 || inside >= n.links {
 			return true
 		}
 		if n.rare == nil {
 			n.rare = &rare{}
 		}
-		n.rare.xattrs = append(n.rare.xattrs, treecopy.Xattr{Name: []byte(LinkAttribute), Value: fmt.Appendf(nil, "%d:%d", n.device, n.inode)})
+		n.rare.xattrs = append(n.rare.xattrs, treecopy.Xattr{Name: []byte(LinkAttribute), Value: fmt.Appendf(nil, "%d:%d", n.Device, n.Inode)})
 		return true
 	})
 }

@@ -54,22 +54,22 @@ func (v *View) inodeOf(n *node) uint64 {
 		return 1
 	}
 	const oddFactor = 0x9e3779b97f4a7c15
-	return ^n.inode ^ (n.device^v.top.device)*oddFactor
+	return ^n.Inode ^ (n.Device^v.top.Device)*oddFactor
 }
 
 // appendAttributes appends fuse_attr. A file has no blocks, because the view takes no space for it.
 func (v *View) appendAttributes(out []byte, n *node) []byte {
-	changed := n.changed
-	if n.isRegular() && !n.isSettled {
+	changed := n.Changed
+	if n.isRegular() && !n.IsSettled {
 		changed = v.scanned.UnixNano()
 	}
 	var device uint32
 	if n.rare != nil {
 		device = n.rare.device
 	}
-	ctime, mtime := unix.NsecToTimespec(changed), n.modified
-	out = append64(out, v.inodeOf(n), uint64(n.size), 0, uint64(mtime.Sec), uint64(mtime.Sec), uint64(ctime.Sec))
-	return append32(out, uint32(mtime.Nsec), uint32(mtime.Nsec), uint32(ctime.Nsec), n.mode, n.links, n.uid, n.gid, device, 0, 0)
+	ctime, mtime := unix.NsecToTimespec(changed), n.Modified
+	out = append64(out, v.inodeOf(n), uint64(n.Size), 0, uint64(mtime.Sec), uint64(mtime.Sec), uint64(ctime.Sec))
+	return append32(out, uint32(mtime.Nsec), uint32(mtime.Nsec), uint32(ctime.Nsec), n.Mode, n.links, n.uid, n.gid, device, 0, 0)
 }
 
 // appendChildren appends as many of fuse_direntplus as fit.
@@ -84,7 +84,7 @@ func (v *View) appendChildren(out []byte, r request, n *node) []byte {
 			break
 		}
 		out = append64(v.appendEntry(out, child), v.inodeOf(child), uint64(i+1))
-		out = append32(out, uint32(len(child.name)), child.mode&unix.S_IFMT>>12)
+		out = append32(out, uint32(len(child.name)), child.Mode&unix.S_IFMT>>12)
 		out = append(append(out, child.name...), make([]byte, padding)...)
 	}
 	return out
@@ -92,7 +92,7 @@ func (v *View) appendChildren(out []byte, r request, n *node) []byte {
 
 func (v *View) appendContent(out []byte, r request, n *node) ([]byte, unix.Errno) {
 	offset, size := r.extent()
-	size = int(min(int64(size), n.size-offset))
+	size = int(min(int64(size), n.Size-offset))
 	if size <= 0 {
 		return out, 0
 	}

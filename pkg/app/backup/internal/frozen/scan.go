@@ -13,35 +13,25 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"github.com/corebox-os/corebox/pkg/app/backup/internal/filechange"
 	"github.com/corebox-os/corebox/pkg/app/backup/treecopy"
 )
 
 // This file takes the manifest.
 
-type fileID struct{ device, inode uint64 }
-
-type version struct {
-	fileID
-	size     int64
-	modified unix.Timespec
-	changed  int64 // in nanoseconds
-}
-
 // A node is an entry of the manifest. There may be millions, so each scan reuses those of the scan before.
 type node struct {
-	version
+	filechange.Stamp
 	name        string
 	parent      *node     // nil for the top
 	children    []*node   // sorted by name
 	rare        *rare     // may be nil
 	copy        *fileCopy // nil if it is read in place
 	usage       int64
-	mode        uint32
 	uid, gid    uint32
 	links       uint32
 	number      uint32 // by which the kernel knows it
-	isSettled   bool
-	isRewritten bool // it was modified long after it was created
+	isRewritten bool   // it was modified long after it was created
 }
 
 type rare struct {
@@ -50,8 +40,8 @@ type rare struct {
 	device uint32 // as FUSE encodes it
 }
 
-func (n *node) isDir() bool     { return n.mode&unix.S_IFMT == unix.S_IFDIR }
-func (n *node) isRegular() bool { return n.mode&unix.S_IFMT == unix.S_IFREG }
+func (n *node) isDir() bool     { return n.Mode&unix.S_IFMT == unix.S_IFDIR }
+func (n *node) isRegular() bool { return n.Mode&unix.S_IFMT == unix.S_IFREG }
 
 // path is relative to the top.
 func (n *node) path() string {
@@ -89,12 +79,13 @@ func stat(dir int, base string) (info unix.Statx_t, err error) {
 	return info, err
 }
 
-func versionOf(info *unix.Statx_t) version {
-	return version{
-		fileID:   fileID{unix.Mkdev(info.Dev_major, info.Dev_minor), info.Ino},
-		size:     int64(info.Size),
-		modified: unix.Timespec{Sec: info.Mtime.Sec, Nsec: int64(info.Mtime.Nsec)},
-		changed:  time.Unix(info.Ctime.Sec, int64(info.Ctime.Nsec)).UnixNano(),
+func versionOf(info *unix.Statx_t) filechange.Version {
+	return filechange.Version{
+		ID:       filechange.ID{Device: unix.Mkdev(info.Dev_major, info.Dev_minor), Inode: info.Ino},
+		Mode:     uint32(info.Mode),
+		Size:     int64(info.Size),
+		Modified: unix.Timespec{Sec: info.Mtime.Sec, Nsec: int64(info.Mtime.Nsec)},
+		Changed:  time.Unix(info.Ctime.Sec, int64(info.Ctime.Nsec)).UnixNano(),
 	}
 }
 
@@ -124,7 +115,7 @@ func (v *View) Scan(ctx context.Context, isLast bool) error {
 	}
 	v.dir, v.scanned = dir, time.Now()
 	if !isLast {
-		v.devices, v.settledBefore = map[uint64]bool{}, v.scanned.Add(-v.granularity)
+		v.barrier = filechange.NewBarrier(v.scanned.Add(-v.granularity))
 	}
 	if v.top == nil {
 		v.top = &node{name: topName}
@@ -146,9 +137,9 @@ func (s scan) update(ctx context.Context, dir int, base string, n *node) (bool, 
 		return false, err
 	}
 	now := versionOf(&info)
-	isSame := n.isSettled && n.version == now
-	n.version, n.usage = now, int64(info.Blocks)*512
-	n.mode, n.uid, n.gid, n.links = uint32(info.Mode), info.Uid, info.Gid, info.Nlink
+	isSame := filechange.IsUnchanged(n.Stamp, now)
+	n.Version, n.usage = now, int64(info.Blocks)*512
+	n.uid, n.gid, n.links = info.Uid, info.Gid, info.Nlink
 	n.isRewritten = info.Mask&unix.STATX_BTIME != 0 && info.Mtime.Sec-info.Btime.Sec > 60
 	if s.leavesOut(n) {
 		return false, nil
@@ -158,7 +149,7 @@ func (s scan) update(ctx context.Context, dir int, base string, n *node) (bool, 
 	} else if err := s.updateChildren(ctx, dir, base, n); err != nil {
 		return false, err
 	}
-	n.isSettled = s.devices[n.device] && n.changed < s.settledBefore.UnixNano()
+	n.Stamp = s.barrier.Stamp(now) // AFTER the sync of a directory
 	if !isSame {
 		n.rare, err = s.readRare(dir, base, &info)
 	}
@@ -170,7 +161,7 @@ func (s scan) leavesOut(n *node) bool {
 		return false
 	}
 	isOfFileSystem := s.isMountPoint && n.parent == s.top && n.name == treecopy.LostAndFound
-	return isOfFileSystem || n.mode&unix.S_IFMT == unix.S_IFSOCK || s.skips != nil && s.skips(n.path(), n.isDir())
+	return isOfFileSystem || n.Mode&unix.S_IFMT == unix.S_IFSOCK || s.skips != nil && s.skips(n.path(), n.isDir())
 }
 
 func (s scan) readRare(dir int, base string, info *unix.Statx_t) (*rare, error) {
@@ -194,18 +185,6 @@ func (s scan) readRare(dir int, base string, info *unix.Statx_t) (*rare, error) 
 	return &rare{xattrs: xattrs}, nil
 }
 
-// sync cleans all pages of a directory's file system, AFTER settledBefore and BEFORE its files are looked at.
-func (s scan) sync(dir int, device uint64) error {
-	if _, isKnown := s.devices[device]; isKnown || s.isLast {
-		return nil
-	}
-	s.devices[device] = isTrusted(dir)
-	if !s.devices[device] {
-		return nil
-	}
-	return unix.Syncfs(dir)
-}
-
 func (s scan) updateChildren(ctx context.Context, parent int, base string, n *node) error {
 	fd, err := unix.Openat(parent, base, unix.O_RDONLY|unix.O_DIRECTORY|unix.O_NOFOLLOW|unix.O_CLOEXEC, 0)
 	if err != nil {
@@ -213,8 +192,10 @@ func (s scan) updateChildren(ctx context.Context, parent int, base string, n *no
 	}
 	dir := os.NewFile(uintptr(fd), base)
 	defer func() { _ = dir.Close() }() // it was only read
-	if err := s.sync(fd, n.device); err != nil {
-		return err
+	if !s.isLast {
+		if err := s.barrier.Sync(fd, n.Device); err != nil {
+			return err
+		}
 	}
 	names := []string{s.only}
 	if s.only == "" || n != s.top {

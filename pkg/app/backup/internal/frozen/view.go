@@ -5,9 +5,8 @@
 // Copy, the last time while the writers are paused, and then calls Show. Any other file is read in place, and cannot be
 // read once it has changed: it is then lost.
 //
-// All rests on one rule. A file is settled if it was last changed some time BEFORE its file system was synced. Each later
-// write gives it another change time, also a write through mmap, which sets that time only if its page was clean.
-// A file that is not settled is always copied, and is shown with a change time that no later view repeats.
+// A file that is not settled, in the sense of package filechange, is always copied. It is shown with a change time that no
+// later view repeats.
 //
 // The process that serves a view must not use its mount, because it could not be killed while it waits for itself.
 package frozen
@@ -22,10 +21,9 @@ import (
 	"time"
 
 	"golang.org/x/sys/unix"
-)
 
-// granularity is the most by which a file's change time may be earlier than its last write.
-const granularity = 2 * time.Second
+	"github.com/corebox-os/corebox/pkg/app/backup/internal/filechange"
+)
 
 const (
 	mountName = "view"
@@ -44,16 +42,15 @@ type View struct {
 	only        string                             // see Only
 	granularity time.Duration
 
-	dir           *os.File // at path, as of the last scan
-	top           *node
-	devices       map[uint64]bool // those that the scans have met, and whether they were synced
-	settledBefore time.Time
-	scanned       time.Time
-	hasXattrs     bool
+	dir       *os.File // at path, as of the last scan
+	top       *node
+	barrier   filechange.Barrier // of the latest scan that was not the last
+	scanned   time.Time
+	hasXattrs bool
 
 	store  string
-	copies map[fileID]*fileCopy // without those that are kept
-	made   int                  // how many copies it has made
+	copies map[filechange.ID]*fileCopy // without those that are kept
+	made   int                         // how many copies it has made
 
 	server *server
 	shown  atomic.Pointer[[]*node] // by their numbers
@@ -66,7 +63,7 @@ type View struct {
 type Lost struct {
 	// Example is the name of one of them, or "".
 	Example string
-	files   map[fileID]bool
+	files   map[filechange.ID]bool
 }
 
 // Suits reports whether a path is a directory on a file system whose change times and inode numbers can be trusted.
@@ -76,19 +73,7 @@ func Suits(path string) bool {
 		return false
 	}
 	defer func() { _ = dir.Close() }() // it was only read
-	return isTrusted(int(dir.Fd()))
-}
-
-func isTrusted(fd int) bool {
-	var system unix.Statfs_t
-	if unix.Fstatfs(fd, &system) != nil {
-		return false
-	}
-	switch uint32(system.Type) {
-	case unix.EXT4_SUPER_MAGIC, unix.XFS_SUPER_MAGIC, unix.BTRFS_SUPER_MAGIC:
-		return true
-	}
-	return false
+	return filechange.IsTrusted(int(dir.Fd()))
 }
 
 func openTop(path string) (*os.File, error) {
@@ -102,7 +87,7 @@ func openTop(path string) (*os.File, error) {
 
 // New takes an absolute path without symbolic links. The view lacks sockets. The caller calls Close.
 func New(path string) *View {
-	return &View{path: path, granularity: granularity, copies: map[fileID]*fileCopy{}}
+	return &View{path: path, granularity: filechange.Granularity, copies: map[filechange.ID]*fileCopy{}}
 }
 
 // LeaveOut makes the following scans drop the entries for which skips is true. Their names are relative to the path.
@@ -120,7 +105,7 @@ func (v *View) Keep(keeps func(name string, isDir bool) bool) {
 			return true
 		}
 		n.walk(func(kept *node) bool {
-			delete(v.copies, kept.fileID) // another file may get its inode
+			delete(v.copies, kept.ID) // another file may get its inode
 			return true
 		})
 		return false
@@ -148,7 +133,7 @@ func (v *View) Mount(store string) (at string, err error) {
 }
 
 func newRoot(children ...*node) *node {
-	return &node{number: 1, mode: unix.S_IFDIR | 0o500, links: 2, children: children}
+	return &node{number: 1, Mode: unix.S_IFDIR | 0o500, links: 2, children: children}
 }
 
 // Show comes after the last Copy. It may be repeated.
@@ -157,7 +142,7 @@ func (v *View) Show() {
 		return
 	}
 	v.markLinks()
-	link := &node{name: RootLink, number: 2, mode: unix.S_IFLNK | 0o777, links: 1, rare: &rare{target: "/"}}
+	link := &node{name: RootLink, number: 2, Mode: unix.S_IFLNK | 0o777, links: 1, rare: &rare{target: "/"}}
 	all := []*node{nil, newRoot(v.top, link), link}
 	v.top.walk(func(n *node) bool {
 		n.number = uint32(len(all))

@@ -10,6 +10,8 @@ import (
 
 	"github.com/stretchr/testify/require"
 	"golang.org/x/sys/unix"
+
+	"github.com/corebox-os/corebox/pkg/app/backup/internal/filechange"
 )
 
 // A fixture has a view, whose mount only child processes use.
@@ -206,7 +208,7 @@ func TestAWriteThroughMmapIsNeverMissed(t *testing.T) {
 
 func TestNewFilesAreLeftToSettle(t *testing.T) {
 	f := viewOf(t, tree(t, "echo >new"))
-	f.granularity = granularity
+	f.granularity = filechange.Granularity
 	require.NoError(t, f.Scan(t.Context(), false))
 	require.NoError(t, f.Settle(t.Context(), 0))
 	require.NoError(t, f.Copy(t.Context(), Choice{}, false))
