@@ -1,7 +1,6 @@
 package boot
 
 import (
-	"crypto/rand"
 	"encoding/hex"
 	"errors"
 	"fmt"
@@ -9,6 +8,7 @@ import (
 	"os"
 	"path/filepath"
 	"strings"
+	"uuid"
 
 	"golang.org/x/sys/unix"
 
@@ -118,9 +118,7 @@ func (b *boot) identity(path string) (string, error) {
 	} else if !errors.Is(err, fs.ErrNotExist) {
 		return "", fmt.Errorf("cannot read the machine ID: %w", err)
 	}
-	var raw [16]byte
-	rand.Read(raw[:])
-	raw[6], raw[8] = raw[6]&0x0f|0x40, raw[8]&0x3f|0x80 // a version 4 UUID, as systemd makes them
+	raw := uuid.NewV4() // as systemd makes them
 	id = hex.EncodeToString(raw[:])
 	return id, atomicfile.Write(path, []byte(id+"\n"), 0o444)
 }

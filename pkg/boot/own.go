@@ -64,7 +64,7 @@ func (b *boot) renewStateUUID() {
 	request := struct {
 		length, flags uint32
 		uuid          gpt.GUID
-	}{length: 16, uuid: owndisk.RandomGUID()}
+	}{length: 16, uuid: gpt.RandomGUID()}
 	dir, err := os.Open(varDir)
 	if err == nil {
 		defer func() { _ = dir.Close() }()

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"os"
 	"time"
+	"uuid"
 
 	"golang.org/x/sys/unix"
 
@@ -169,10 +170,8 @@ func (b *boot) makeState(f *os.File, size int64) error {
 	if size < ext4.Size {
 		return fmt.Errorf("cannot make a file system on STATE: it has %d MiB and needs %d", size>>20, ext4.Size>>20)
 	}
-	id := ext4.Identity{Created: time.Now()}
-	rand.Read(id.UUID[:])
+	id := ext4.Identity{UUID: uuid.NewV4(), Created: time.Now()}
 	rand.Read(id.HashSeed[:])
-	id.UUID[6], id.UUID[8] = id.UUID[6]&0x0f|0x40, id.UUID[8]&0x3f|0x80 // version 4: random
 	b.say(note, "STATE is empty: making a file system")
 	direct, err := os.OpenFile(f.Name(), os.O_RDONLY|unix.O_DIRECT, 0)
 	if err != nil {

@@ -3,7 +3,6 @@ package mkswap
 
 import (
 	"cmp"
-	"encoding/hex"
 	"errors"
 	"fmt"
 	"io"
@@ -11,6 +10,7 @@ import (
 	"os"
 	"strconv"
 	"strings"
+	"uuid"
 
 	"golang.org/x/sys/unix"
 
@@ -21,7 +21,7 @@ import (
 )
 
 type request struct {
-	uuid         [16]byte
+	uuid         uuid.UUID
 	label        string
 	size         int64 // 0 for all
 	force, quiet bool
@@ -30,19 +30,15 @@ type request struct {
 
 // Main formats a device or file as a swap area.
 func Main(c *cli.Call) error {
-	var r request
-	if _, err := unix.Getrandom(r.uuid[:], 0); err != nil { // crypto/rand would slow the start of every tool
-		return fmt.Errorf("cannot generate a UUID: %w", err)
-	}
-	r.uuid[6], r.uuid[8] = r.uuid[6]&0x0f|0x40, r.uuid[8]&0x3f|0x80
+	r := request{uuid: uuid.NewV4()}
 	o := c.Options("DEVICE|FILE [KIB]", "fallocate -l 1G /var/swap && chmod 600 /var/swap && mkswap /var/swap")
 	o.Value(&r.label, 'L', "label", "LABEL", "label, at most 16 bytes")
 	o.Func(func(text string) error {
-		id, err := hex.DecodeString(strings.ReplaceAll(text, "-", ""))
-		if err != nil || len(id) != len(r.uuid) {
+		id, err := uuid.Parse(strings.ReplaceAll(text, "-", ""))
+		if err != nil {
 			return errors.New("it is not a UUID")
 		}
-		r.uuid = [16]byte(id)
+		r.uuid = id
 		return nil
 	}, 'U', "uuid", "UUID", "UUID (default: random)")
 	o.Flag(&r.force, 'f', "force", "overwrite a partition table")
@@ -81,12 +77,11 @@ func Main(c *cli.Call) error {
 	if r.quiet {
 		return nil
 	}
-	label, id := "no label", r.uuid
+	label := "no label"
 	if r.label != "" {
 		label = "LABEL=" + r.label
 	}
-	_, err = fmt.Fprintf(c.Out, "Setting up swapspace version 1, size = %d KiB (%d bytes)\n%s, UUID=%x-%x-%x-%x-%x\n",
-		usable>>10, usable, label, id[:4], id[4:6], id[6:8], id[8:10], id[10:])
+	_, err = fmt.Fprintf(c.Out, "Setting up swapspace version 1, size = %d KiB (%d bytes)\n%s, UUID=%s\n", usable>>10, usable, label, r.uuid)
 	return err
 }
 

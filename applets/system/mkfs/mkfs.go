@@ -3,7 +3,6 @@ package mkfs
 
 import (
 	"cmp"
-	"crypto/rand"
 	"errors"
 	"fmt"
 	"os"
@@ -17,10 +16,8 @@ import (
 
 // Ext4 formats a block device of at least 256 MiB.
 func Ext4(c *cli.Call) error {
-	var options mkfs.Options
+	options := mkfs.Options{UUID: gpt.RandomGUID()}
 	var force, quiet bool
-	_, _ = rand.Read(options.UUID[:]) // never fails
-	options.UUID[6], options.UUID[8] = options.UUID[6]&0x0f|0x40, options.UUID[8]&0x3f|0x80
 	o := c.Options("DEVICE", "mkfs.ext4 -L data /dev/vdb")
 	o.Value(&options.Label, 'L', "", "LABEL", "set the label, up to 16 bytes")
 	o.Func(func(text string) (err error) { options.UUID, err = gpt.ParseGUID(text); return err }, 'U', "", "UUID", "set the UUID")

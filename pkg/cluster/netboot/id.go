@@ -6,6 +6,7 @@ import (
 	"net"
 	"slices"
 	"strings"
+	"uuid"
 )
 
 // An ID names a host by its MAC address or its SMBIOS UUID, in lower case.
@@ -47,7 +48,7 @@ func macID(raw []byte) ID {
 // uuidID returns "" for the values that firmware has in place of a UUID.
 func uuidID(raw []byte) ID {
 	const amiDefault = "03000200-0400-0500-0006-000700080009"
-	id := ID(fmt.Sprintf("%x-%x-%x-%x-%x", raw[:4], raw[4:6], raw[6:8], raw[8:10], raw[10:]))
+	id := ID(uuid.UUID(raw).String())
 	if slices.Max(raw) == 0 || slices.Min(raw) == 0xff || id == amiDefault {
 		return ""
 	}

@@ -2,8 +2,9 @@ package gpt
 
 import (
 	"encoding/binary"
-	"encoding/hex"
 	"fmt"
+	"strings"
+	"uuid"
 )
 
 // A GUID names a disk, a partition or a partition's type. Its bytes are in the order in
@@ -20,20 +21,18 @@ var (
 
 // ParseGUID reads the form 4d21b016-b534-45c2-a9fb-5c16e091fd2d, in either case.
 func ParseGUID(s string) (GUID, error) {
-	var g GUID
-	if len(s) != 36 || s[8] != '-' || s[13] != '-' || s[18] != '-' || s[23] != '-' {
-		return g, fmt.Errorf("cannot read %q as a GUID: it is not of the form 8-4-4-4-12", s)
+	id, err := uuid.Parse(s)
+	if err != nil || !strings.EqualFold(id.String(), s) { // Parse takes other forms too
+		return GUID{}, fmt.Errorf("cannot read %q as a GUID: it is not of the form 8-4-4-4-12", s)
 	}
-	if _, err := hex.Decode(g[:], []byte(s[:8]+s[9:13]+s[14:18]+s[19:23]+s[24:])); err != nil {
-		return g, fmt.Errorf("cannot read %q as a GUID: %w", s, err)
-	}
-	return g, nil
+	return GUID(id), nil
 }
 
+// RandomGUID returns a GUID of version 4.
+func RandomGUID() GUID { return GUID(uuid.NewV4()) }
+
 // String prints in lower case, as Linux does in PARTUUID.
-func (g GUID) String() string {
-	return fmt.Sprintf("%x-%x-%x-%x-%x", g[:4], g[4:6], g[6:8], g[8:10], g[10:])
-}
+func (g GUID) String() string { return uuid.UUID(g).String() }
 
 // swapped converts between the printed order and the one on disk; it is its own inverse.
 func (g GUID) swapped() GUID {

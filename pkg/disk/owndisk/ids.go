@@ -15,7 +15,6 @@ import (
 // The versions of a GUID (RFC 9562). Package layout derives the IDs of an image from a hash.
 const (
 	versionAt      = 6
-	randomVersion  = 0x40
 	derivedVersion = 0x80
 )
 
@@ -47,24 +46,15 @@ func Renew(d fat.Device, table *gpt.Table, vars fs.FS) error {
 		}
 	}
 	renewPartition(table, gpt.Var)
-	table.ID = RandomGUID()
+	table.ID = gpt.RandomGUID()
 	return table.Write(ordered{d})
 }
 
 func renewPartition(table *gpt.Table, kind gpt.GUID) {
 	i := slices.IndexFunc(table.Partitions, func(p gpt.Partition) bool { return p.Type == kind })
 	if i >= 0 {
-		table.Partitions[i].ID = RandomGUID()
+		table.Partitions[i].ID = gpt.RandomGUID()
 	}
-}
-
-// RandomGUID returns a GUID of version 4.
-func RandomGUID() (id gpt.GUID) {
-	const variantAt = 8
-	_, _ = rand.Read(id[:]) // never fails
-	id[versionAt] = id[versionAt]&0x0f | randomVersion
-	id[variantAt] = id[variantAt]&0x3f | 0x80
-	return id
 }
 
 // renewSerial changes the boot sector of a FAT32 and its backup. It leaves anything else alone.

@@ -4,13 +4,12 @@ package sealed
 
 import (
 	"bytes"
-	"crypto/rand"
 	"errors"
 	"fmt"
+	"uuid"
 
 	"github.com/corebox-os/corebox/pkg/disk/dm"
 	"github.com/corebox-os/corebox/pkg/disk/ext4"
-	"github.com/corebox-os/corebox/pkg/disk/gpt"
 	"github.com/corebox-os/corebox/pkg/disk/luks"
 	"github.com/corebox-os/corebox/pkg/disk/sealed/handover"
 	"github.com/corebox-os/corebox/pkg/disk/tpm"
@@ -62,7 +61,7 @@ func create(p Partition, t tpm.TPM, b tpm.Boot, discard bool) (*Volume, dm.Crypt
 	if err != nil {
 		return nil, dm.Crypt{}, err
 	}
-	o := luks.Options{UUID: randomUUID(), SectorSize: 4096, Discard: discard}
+	o := luks.Options{UUID: uuid.NewV4().String(), SectorSize: 4096, Discard: discard}
 	if p.Size%4096 != 0 {
 		o.SectorSize = 512
 	}
@@ -93,14 +92,6 @@ func create(p Partition, t tpm.TPM, b tpm.Boot, discard bool) (*Volume, dm.Crypt
 	}
 	mapping, err := v.Unlock(key)
 	return v, mapping, err
-}
-
-func randomUUID() string {
-	var id gpt.GUID
-	_, _ = rand.Read(id[:]) // never fails
-	text := []byte(id.String())
-	text[14], text[19] = '4', '8' // the version and the variant
-	return string(bytes.ToLower(text))
 }
 
 // Destroy makes the data unreadable for good, by overwriting both headers and all key slots, and

@@ -2,7 +2,6 @@ package secureboot
 
 import (
 	"encoding/binary"
-	"encoding/hex"
 	"errors"
 	"fmt"
 	"path/filepath"
@@ -10,6 +9,7 @@ import (
 	"strings"
 	"time"
 	"unicode/utf16"
+	"uuid"
 )
 
 // attributes: non-volatile, readable at boot and at run time, and written with a signature.
@@ -58,11 +58,11 @@ func signUpdate(variable Variable, database Database, at time.Time, key certifie
 
 // guidBytes lays out a constant GUID, whose first three fields are little-endian.
 func guidBytes(text string) []byte {
-	id, _ := hex.DecodeString(strings.ReplaceAll(text, "-", ""))
+	id := uuid.MustParse(text)
 	slices.Reverse(id[:4])
 	slices.Reverse(id[4:6])
 	slices.Reverse(id[6:8])
-	return id
+	return id[:]
 }
 
 // ReadUpdate reads an .auth file, whose name starts with that of its variable. Checking the

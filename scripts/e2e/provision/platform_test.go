@@ -7,6 +7,7 @@ import (
 	"maps"
 	"slices"
 	"strings"
+	"uuid"
 )
 
 const dataDisk = "/dev/disk/by-id/virtio-data"
@@ -117,5 +118,5 @@ func (p platform) drive() map[string]string {
 
 func (p platform) uuid() string {
 	sum := sha256.Sum256([]byte(p.name))
-	return fmt.Sprintf("%x-%x-%x-%x-%x\n", sum[:4], sum[4:6], sum[6:8], sum[8:10], sum[10:16])
+	return uuid.UUID(sum[:16]).String() + "\n"
 }

@@ -111,9 +111,9 @@ func (h *fileHost) start(device string) string {
 
 // addPartitioned adds a disk with partitions of 8 MiB.
 func (h *fileHost) addPartitioned(name string, size int64, labels ...string) {
-	f, table := h.AddDevice(name, size), gpt.New(randomGUID(), size, 512)
+	f, table := h.AddDevice(name, size), gpt.New(gpt.RandomGUID(), size, 512)
 	for _, label := range labels {
-		p, err := table.Add(gpt.Partition{Name: label, Type: randomGUID(), ID: randomGUID()}, 8<<20)
+		p, err := table.Add(gpt.Partition{Name: label, Type: gpt.RandomGUID(), ID: gpt.RandomGUID()}, 8<<20)
 		require.NoError(h.t, err)
 		h.AddPartition(name, p.Number, p.Size)
 	}

@@ -43,7 +43,7 @@ func TestAnIntactTableOutranksOldSignatures(t *testing.T) {
 	h.put("/dev/two", 65536+64, "_BHRfS_M")
 	h.put("/dev/mirror", fileDiskSize-1024, "Intel Raid ISM Cfg Sig. ")
 	for _, device := range []string{"/dev/swap", "/dev/two", "/dev/mirror"} {
-		check := func(d *disk.Disk) error { return checkNotStale(d, gpt.New(randomGUID(), fileDiskSize, 512)) }
+		check := func(d *disk.Disk) error { return checkNotStale(d, gpt.New(gpt.RandomGUID(), fileDiskSize, 512)) }
 		require.NoError(t, open(device, os.O_RDONLY, check), device)
 	}
 }

@@ -2,7 +2,6 @@ package disks
 
 import (
 	"cmp"
-	"crypto/rand"
 	"fmt"
 	"slices"
 
@@ -120,7 +119,7 @@ func matches(table *gpt.Table, p gpt.Partition, w types.Partition) bool {
 func add(table *gpt.Table, w types.Partition) error {
 	p := gpt.Partition{
 		Number: w.Number, Name: value(w.Label), Start: mib(w.StartMiB),
-		ID: guidOr(w.GUID, randomGUID()), Type: guidOr(w.TypeGUID, guidOr(new(linuxData), gpt.GUID{})),
+		ID: guidOr(w.GUID, gpt.RandomGUID()), Type: guidOr(w.TypeGUID, guidOr(new(linuxData), gpt.GUID{})),
 	}
 	gap := func(start int64) int64 { return freeSpace(table, start) }
 	if p.Start == 0 {
@@ -159,12 +158,6 @@ func guidOr(text *string, fallback gpt.GUID) gpt.GUID {
 		return id
 	}
 	return fallback
-}
-
-func randomGUID() (id gpt.GUID) {
-	_, _ = rand.Read(id[:]) // never fails
-	id[6], id[8] = id[6]&0x0f|0x40, id[8]&0x3f|0x80
-	return id
 }
 
 func value[T any](pointer *T) (v T) {

@@ -17,6 +17,7 @@ import (
 
 	"github.com/corebox-os/corebox/pkg/disk"
 	"github.com/corebox-os/corebox/pkg/disk/dm"
+	"github.com/corebox-os/corebox/pkg/disk/gpt"
 	"github.com/corebox-os/corebox/pkg/disk/luks"
 )
 
@@ -175,7 +176,7 @@ func (v *encrypted) write(d *disk.Disk) error {
 		return v.header.Repair(d)
 	}
 	err := luks.Format(d, d.Size, v.key, luks.Options{
-		UUID: guidOr(v.UUID, randomGUID()).String(), Label: value(v.Label), Discard: value(v.Discard),
+		UUID: guidOr(v.UUID, gpt.RandomGUID()).String(), Label: value(v.Label), Discard: value(v.Discard),
 		SectorSize: encryptionSector(d), RandomKey: !HasKeyFile(v.Luks),
 	})
 	if err != nil {

@@ -121,8 +121,8 @@ func TestLeftoverTablesAreNotWrittenAgain(t *testing.T) {
 func TestNewTableSparesWhatItsPartitionsHold(t *testing.T) {
 	const size = fileDiskSize + 700<<10
 	h := newFileHost(t)
-	f, old := h.AddDevice("sda", size), gpt.New(randomGUID(), size, 512)
-	last := gpt.Partition{Number: 1, Type: randomGUID(), ID: randomGUID(), Start: gpt.Align, Size: size - 33*512 - gpt.Align}
+	f, old := h.AddDevice("sda", size), gpt.New(gpt.RandomGUID(), size, 512)
+	last := gpt.Partition{Number: 1, Type: gpt.RandomGUID(), ID: gpt.RandomGUID(), Start: gpt.Align, Size: size - 33*512 - gpt.Align}
 	old.Partitions = []gpt.Partition{last}
 	require.NoError(t, old.Write(f))
 	for partition, want := range map[string]int64{"label: a": last.End(), "label: a, size_mib: 8": 9 << 20, "label: a, start_mib: 2": fileDiskSize} {

@@ -16,8 +16,8 @@ import (
 func unalignedDisk(t *testing.T, distance int64) (device string, p gpt.Partition) {
 	device = loopDiskOf(t, 16<<20+700<<10)
 	require.NoError(t, with(device, os.O_RDWR, func(d *disk.Disk) error {
-		table := gpt.New(randomGUID(), d.Size, d.Sector)
-		p = gpt.Partition{Number: 1, Type: randomGUID(), ID: randomGUID(), Start: gpt.Align, Size: d.Size - distance - gpt.Align}
+		table := gpt.New(gpt.RandomGUID(), d.Size, d.Sector)
+		p = gpt.Partition{Number: 1, Type: gpt.RandomGUID(), ID: gpt.RandomGUID(), Start: gpt.Align, Size: d.Size - distance - gpt.Align}
 		table.Partitions = []gpt.Partition{p}
 		return table.Write(d)
 	}))
@@ -86,6 +86,6 @@ func TestSignatureAtTheEndIsNotBlank(t *testing.T) {
 	for _, storage := range []string{"filesystems: [{device: DISK, format: swap}]", "raid: [{name: a, level: raid1, devices: [DISK]}]", partitioned} {
 		refused(t, setUp(t, h, device, storage), "holds isw_raid_member")
 	}
-	require.NoError(t, with(device, os.O_RDWR, func(d *disk.Disk) error { return gpt.New(randomGUID(), size-gpt.Align, d.Sector).Write(d) }))
+	require.NoError(t, with(device, os.O_RDWR, func(d *disk.Disk) error { return gpt.New(gpt.RandomGUID(), size-gpt.Align, d.Sector).Write(d) }))
 	refused(t, setUp(t, h, device, partitioned), "holds isw_raid_member")
 }

@@ -144,7 +144,7 @@ func (w *Work) surveyDataDisk(d *disk.Disk, given types.Disk) error {
 		}
 	}
 	if t.fresh {
-		t.Table = gpt.New(randomGUID(), d.Size, d.Sector)
+		t.Table = gpt.New(gpt.RandomGUID(), d.Size, d.Sector)
 	}
 	if err := t.Resize(d.Size); err != nil {
 		return err

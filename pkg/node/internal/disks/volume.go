@@ -108,7 +108,7 @@ func wipe(device string) error {
 }
 
 func (w *Work) format(ctx context.Context, v volume) error {
-	id := mkfs.Options{Label: value(v.Label), UUID: guidOr(v.UUID, randomGUID())}
+	id := mkfs.Options{Label: value(v.Label), UUID: guidOr(v.UUID, gpt.RandomGUID())}
 	fitsTemplate := len(v.Options) == 0 && v.size >= ext4.Size
 	switch {
 	case *v.Format == "swap":
