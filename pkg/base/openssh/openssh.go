@@ -28,8 +28,8 @@ type Target struct {
 func Parse(text string) (Target, error) {
 	t := Target{Host: strings.TrimPrefix(text, "ssh://")}
 	valid := true
-	if at := strings.LastIndex(t.Host, "@"); at >= 0 {
-		t.User, t.Host = t.Host[:at], t.Host[at+1:]
+	if user, host, hasUser := strings.CutLast(t.Host, "@"); hasUser {
+		t.User, t.Host = user, host
 		valid = isWord(t.User, "._-@+")
 	}
 	if net.ParseIP(t.Host) == nil {

@@ -21,14 +21,14 @@ func (a *API) describeProcess(i *system.Info) {
 
 // maskCredentials hides the user and password of a proxy's URL, which need not have a scheme.
 func maskCredentials(proxy string) string {
-	at := strings.LastIndexByte(proxy, '@')
-	if at < 0 {
+	_, address, hasLogin := strings.CutLast(proxy, "@")
+	if !hasLogin {
 		return proxy
 	}
 	for _, scheme := range []string{"http://", "https://", "socks5://", "socks5h://"} {
 		if strings.HasPrefix(proxy, scheme) {
-			return scheme + "xxxxx:xxxxx" + proxy[at:]
+			return scheme + "xxxxx:xxxxx@" + address
 		}
 	}
-	return "xxxxx:xxxxx" + proxy[at:]
+	return "xxxxx:xxxxx@" + address
 }

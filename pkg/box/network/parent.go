@@ -32,17 +32,17 @@ func isConfined(one *api.Network) bool {
 
 // parseVLAN reads a name like eth0.10, whose first part must exist.
 func parseVLAN(name string) (base netlink.Link, id int, err error) {
-	at := strings.LastIndexByte(name, '.')
-	id, err = strconv.Atoi(name[at+1:])
-	if at < 0 || err != nil {
+	baseName, digits, hasID := strings.CutLast(name, ".")
+	id, err = strconv.Atoi(digits)
+	if !hasID || err != nil {
 		return nil, 0, wrong("cannot find the parent interface %s: create it first, or name a VLAN like eth0.10", name)
 	}
 	if id < 1 || id > 4094 {
 		return nil, 0, wrong("invalid parent interface %s: a VLAN ID is between 1 and 4094", name)
 	}
-	base, err = netlink.LinkByName(name[:at])
+	base, err = netlink.LinkByName(baseName)
 	if err != nil {
-		return nil, 0, wrong("cannot create the parent interface %s: there is no interface %s", name, name[:at])
+		return nil, 0, wrong("cannot create the parent interface %s: there is no interface %s", name, baseName)
 	}
 	return base, id, nil
 }

@@ -125,10 +125,10 @@ func (p *planner) undoPrevious() {
 
 // cut removes an appended part from a file.
 func cut(e change.Entry, part []byte) (rest change.Entry, found bool) {
-	i := bytes.LastIndex(e.Data, part)
-	found = e.Kind == change.File && i >= 0
+	before, after, hasPart := bytes.CutLast(e.Data, part)
+	found = e.Kind == change.File && hasPart
 	if found {
-		e.Data = slices.Concat(e.Data[:i], e.Data[i+len(part):])
+		e.Data = slices.Concat(before, after)
 	}
 	return e, found
 }

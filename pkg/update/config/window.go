@@ -65,16 +65,16 @@ func zoneIn(words []string) string {
 
 // refuseTimeRange explains a window such as "Sat 02:00-05:00", which has an end for a length.
 func refuseTimeRange(window string) error {
-	dash := strings.LastIndex(window, "-")
-	if dash < 0 {
+	from, to, found := strings.CutLast(window, "-")
+	if !found {
 		return nil
 	}
-	words := strings.Fields(window[:dash])
+	words := strings.Fields(from)
 	if len(words) == 0 {
 		return nil
 	}
 	start, errStart := time.Parse("15:04", words[len(words)-1])
-	endText := strings.Replace(strings.TrimSpace(window[dash+1:]), "24:00", "00:00", 1)
+	endText := strings.Replace(strings.TrimSpace(to), "24:00", "00:00", 1)
 	end, errEnd := time.Parse("15:04", endText)
 	if errStart != nil || errEnd != nil {
 		return nil

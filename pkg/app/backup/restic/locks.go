@@ -39,11 +39,10 @@ type Census struct {
 // down may only be cut off from the others, and any other host may be a person's or another cluster's.
 func (c Census) IsLost(host, group string) bool {
 	host = strings.TrimSuffix(host, ProbeSuffix)
-	at := strings.LastIndex(host, "-")
-	if at < 0 {
+	node, _, found := strings.CutLast(host, "-")
+	if !found {
 		return false
 	}
-	node := host[:at]
 	isOf := func(cluster string) bool { return Hostname(cluster, node, group) == host }
 	isNamed := func(name string) bool { return fmt.Sprintf("%.40s", name) == node }
 	switch {

@@ -107,18 +107,18 @@ func (e *Entry) readConf(files *fat.FS) bool {
 
 // readCounter parses NAME+LEFT or NAME+LEFT-DONE.
 func (e *Entry) readCounter(stem, suffix string) {
-	plus := strings.LastIndex(stem, "+")
-	leftText, doneText, both := strings.Cut(stem[plus+1:], "-")
+	base, counters, hasCounters := strings.CutLast(stem, "+")
+	leftText, doneText, both := strings.Cut(counters, "-")
 	if !both {
 		doneText = "0"
 	}
 	left, errLeft := strconv.ParseUint(leftText, 10, 31)
 	done, errDone := strconv.ParseUint(doneText, 10, 31)
-	if plus < 0 || errLeft != nil || errDone != nil {
+	if !hasCounters || errLeft != nil || errDone != nil {
 		return
 	}
-	e.id, e.left, e.done = stem[:plus]+suffix, int(left), int(done)
-	e.NextName = fmt.Sprintf("%s+%d-%d%s", stem[:plus], max(e.left-1, 0), e.done+1, suffix)
+	e.id, e.left, e.done = base+suffix, int(left), int(done)
+	e.NextName = fmt.Sprintf("%s+%d-%d%s", base, max(e.left-1, 0), e.done+1, suffix)
 }
 
 func compare(a, b Entry) int {
