@@ -14,7 +14,7 @@ import (
 	"github.com/corebox-os/corebox/pkg/disk/layout"
 )
 
-// TestImage builds the same image twice in different folders, and holds its budgets.
+// TestImage builds the same image twice in different directories, and holds its budgets.
 func TestImage(t *testing.T) {
 	first := builderFor(t)
 	second := *first

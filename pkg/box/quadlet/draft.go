@@ -11,13 +11,13 @@ import (
 // that one check names all of a file's mistakes.
 type draft struct {
 	*File
-	set     set
-	section string   // such as Container
-	needs   []string // services
-	folders []string // of the machine
-	own     []string // lines for [Service]
-	wrapper []string // a command that runs box
-	options []string // of the verb that makes the container, volume, network or image
+	set         set
+	section     string   // such as Container
+	needs       []string // services
+	directories []string // of the host
+	own         []string // lines for [Service]
+	wrapper     []string // a command that runs box
+	options     []string // of the verb that makes the container, volume, network or image
 
 	warnings []string
 	failures []error

@@ -38,10 +38,10 @@ func (d *draft) source(l line, name string, kinds ...string) string {
 	return name
 }
 
-// awaitMount has the service wait for the file system of a volume that is a folder of the machine.
+// awaitMount has the service wait for the file system of a volume that is a directory of the host.
 func (d *draft) awaitMount(source string) {
 	if isAbsolute(source) {
-		d.folders = append(d.folders, source)
+		d.directories = append(d.directories, source)
 	}
 }
 
@@ -186,7 +186,7 @@ func isID(text string) bool {
 	return err == nil
 }
 
-// scratch gives a container that is read-only the folders to write in that podman would.
+// scratch gives a container that is read-only the directories to write in that podman would.
 func (d *draft) scratch() {
 	isWanted, readOnly := d.unlessNo(d.section, "ReadOnlyTmpfs"), d.given("--read-only")
 	if !isWanted || len(readOnly) == 0 || readOnly[len(readOnly)-1] == "false" {

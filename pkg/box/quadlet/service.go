@@ -24,8 +24,8 @@ func (d *draft) unitSection() string {
 		out = append(out, "Wants=network-online.target", "After=network-online.target")
 	}
 	out = append(out, strings.TrimSpace(needsDaemon))
-	if len(d.folders) > 0 {
-		out = append(out, "RequiresMountsFor="+join(d.folders))
+	if len(d.directories) > 0 {
+		out = append(out, "RequiresMountsFor="+join(d.directories))
 	}
 	for _, need := range d.needs {
 		out = append(out, "Requires="+need, "After="+need)
