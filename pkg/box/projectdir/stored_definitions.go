@@ -17,7 +17,7 @@ import (
 const contentsSuffix = ".files"
 
 // While a service keeps a later image than its definition has, DefinitionPath has a stand-in with that image, and the definition itself is
-// in originalsDir. Releases up to 0.8.0 have left stand-ins for other reasons too.
+// in originalsDir. A node may have old stand-ins for other reasons too.
 // See docs/adr/0151-stand-ins-for-kept-images.md.
 const originalsDir = "originals"
 

@@ -13,7 +13,7 @@ import (
 )
 
 // An Archive has the contents of files that are too large for the store. It travels as a built image does. While
-// a Service has one, each of its Files has a SHA-256 in the place of its content. Releases up to 0.5.0 refuse such a service.
+// a Service has one, each of its Files has a SHA-256 in the place of its content.
 type Archive struct {
 	Blob        // the contents one after the other, compressed with gzip in any number of members
 	Sizes []int `json:"sizes"` // in the order of the Files
@@ -123,7 +123,7 @@ func (s Service) filesDigest() string {
 }
 
 // WithoutFiles returns the service with only a digest of its files, for a snapshot that has no space for them.
-// The digest takes the form of an Archive that no replica has, so release 0.7.0 never runs the service without its files.
+// The digest takes the form of an Archive that no replica has, so no node ever runs the service without its files.
 func (s Service) WithoutFiles() Service {
 	if len(s.Files) == 0 {
 		return s

@@ -21,14 +21,7 @@ func (s Service) ImageName() string {
 	if len(s.Images) == 0 {
 		return ""
 	}
-	return BaseOfImage(s.Images[0].Name)
-}
-
-// BaseOfImage returns postgres for docker.io/library/postgres:17.
-func BaseOfImage(reference string) string {
-	name, _, _ := strings.Cut(reference, "@")
-	name, _, _ = strings.Cut(path.Base(name), ":")
-	return name
+	return path.Base(s.Repository())
 }
 
 // Command returns command.

@@ -51,5 +51,5 @@ func (s Service) HasOwnNetwork() bool {
 }
 
 // ReadsMetadataUnasked reports whether the service can read the metadata service although its file has not asked for that.
-// Only a definition of release 0.8.0 or earlier can.
+// Only a service that was stored without the label can.
 func (s Service) ReadsMetadataUnasked() bool { return s.Egress() == "" && s.DefaultEgress() != "" }

@@ -21,9 +21,9 @@ import (
 type ClusterBackup struct {
 	Backup
 	Password string `json:"password,omitempty"` // from which theirs are derived
-	// SavesCluster has the cluster save itself too. Release 0.7.0 ignores it, and stores a setting without it.
+	// SavesCluster has the cluster save itself too.
 	SavesCluster bool `json:"savesCluster,omitempty"`
-	// ExcludedImages has patterns for Image.Matches. Release 0.8.0 ignores it, and saves no image from a registry.
+	// ExcludedImages has patterns for Image.Matches.
 	ExcludedImages []string `json:"excludedImages,omitempty"`
 }
 
@@ -44,8 +44,7 @@ func (c ClusterBackup) Public() ClusterBackup {
 // DefaultKeep returns the Keep of a setting for which the operator has given none.
 func DefaultKeep() map[string]int { return map[string]int{"daily": 7, "weekly": 4, "monthly": 6} }
 
-// Window returns the age up to which all snapshots stay: 48 hours with the default Keep, and none with any other. It is not
-// stored, so that it holds for a setting of release 0.7.0 too. A node of that release would pass any new key of Keep to restic.
+// Window returns the age up to which all snapshots stay: 48 hours with the default Keep, and none with any other.
 func (c ClusterBackup) Window() time.Duration {
 	if maps.Equal(c.Keep, DefaultKeep()) {
 		return 48 * time.Hour

@@ -40,7 +40,7 @@ func PackSource(composeFiles, inputs []byte) []byte {
 	return codec.AppendInputs(Pack(composeFiles), Pack(inputs))
 }
 
-// ErrNoInputs says that release 0.8.0 or an earlier one has stored the Compose files, or that the inputs did not fit beside them.
+// ErrNoInputs says that the Compose files were stored without the inputs, as when those did not fit beside them.
 var ErrNoInputs = errors.New("the revision has no record of the project's variables")
 
 // InputsIn returns the Inputs in what is stored as Manifest.Source.

@@ -86,26 +86,9 @@ func (s Service) Exposed() []string { return get[[]string](s, "expose") }
 // DeclaresPorts reports whether the service has ports or expose.
 func (s Service) DeclaresPorts() bool { return s.has("ports") || s.has("expose") }
 
-// A Binding is the node's side of a Port.
-type Binding struct {
-	HostIP              netip.Addr `json:"host_ip"`
-	Published, Protocol string
-}
-
-// Bindings returns a Binding for each of the service's Ports.
-func (s Service) Bindings() []Binding { return get[[]Binding](s, "ports") }
-
-// Number is 0 if the engine chooses it.
-func (b Binding) Number() uint16 {
-	number, err := strconv.ParseUint(b.Published, 10, 16)
-	if err != nil {
-		return 0
-	}
-	return uint16(number)
-}
-
 // Overlaps reports whether a listener on an address would be in the port's way.
-func (b Binding) Overlaps(address netip.Addr) bool {
+func (p Port) Overlaps(address netip.Addr) bool {
+	own, _ := netip.ParseAddr(p.HostIP) // most ports have none
 	isAny := func(a netip.Addr) bool { return !a.IsValid() || a.IsUnspecified() }
-	return isAny(b.HostIP) || isAny(address) || b.HostIP == address.Unmap()
+	return isAny(own) || isAny(address) || own == address.Unmap()
 }

@@ -34,7 +34,7 @@ func (s Service) WithDefaultOrder(order string) Service {
 	return s.with("deploy", encode(deploy))
 }
 
-// StartsFirst is false if something forbids that order, which release 0.4.0 has stored without a check.
+// StartsFirst is false if something forbids that order, which a stored service may have all the same.
 func (s Service) StartsFirst() bool {
 	return s.UpdateConfig().Order == StartFirst && s.WhyOnlyOnce() == ""
 }

@@ -1,7 +1,7 @@
 package project
 
 import (
-	"encoding/json"
+	"cmp"
 	"slices"
 	"strings"
 	"time"
@@ -83,16 +83,14 @@ func (p Problem) String() string { return "service " + p.Service + " " + p.Text 
 
 // IsSystemPath reports whether a path of a node is none that applications keep data in.
 func IsSystemPath(name string) bool {
-	return name == "/" || slices.ContainsFunc([]string{"/dev", "/etc", "/lib", "/proc", "/run", "/sys", "/tmp", "/usr", "/var/lib/docker", "/var/log", "/var/run"}, func(dir string) bool {
-		return name == dir || strings.HasPrefix(name, dir+"/")
-	})
+	dirs := []string{"/dev", "/etc", "/lib", "/proc", "/run", "/sys", "/tmp", "/usr", "/var/lib/docker", "/var/log", "/var/run"}
+	return name == "/" || slices.ContainsFunc(dirs, func(dir string) bool { return contains(dir, name) })
 }
 
 // IsScratchPath reports whether a container keeps only logs, sockets or temporary files at a path.
 func IsScratchPath(name string) bool {
-	return slices.ContainsFunc([]string{"/dev", "/proc", "/run", "/sys", "/tmp", "/var/log", "/var/run", "/var/tmp"}, func(dir string) bool {
-		return name == dir || strings.HasPrefix(name, dir+"/")
-	})
+	dirs := []string{"/dev", "/proc", "/run", "/sys", "/tmp", "/var/log", "/var/run", "/var/tmp"}
+	return slices.ContainsFunc(dirs, func(dir string) bool { return contains(dir, name) })
 }
 
 // StopGrace returns how long the containers of a service may take to stop.
@@ -106,12 +104,6 @@ func (s Service) StopGrace() time.Duration {
 
 // Scale returns the number of a service's containers on each of its nodes.
 func (s Service) Scale() int {
-	var deploy struct{ Replicas *int }
-	_ = json.Unmarshal(s.Definition["deploy"], &deploy) // most have none
-	scale := 1
-	if deploy.Replicas != nil {
-		scale = *deploy.Replicas
-	}
-	_ = json.Unmarshal(s.Definition["scale"], &scale) // most have no scale
-	return scale
+	replicas := get[struct{ Replicas *int }](s, "deploy").Replicas
+	return *cmp.Or(get[*int](s, "scale"), replicas, new(1))
 }

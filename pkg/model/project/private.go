@@ -34,7 +34,7 @@ func (p Port) IsPrivate() bool { return p.HostIP == privateport.Address().String
 func (s Service) Ports() []Port {
 	ports := get[[]Port](s, "ports")
 	for i, p := range ports {
-		ports[i].Protocol = strings.ToLower(p.Protocol) // release 0.8.0 has stored it as it was written
+		ports[i].Protocol = strings.ToLower(p.Protocol) // a stored service may have it as it was written
 	}
 	return ports
 }

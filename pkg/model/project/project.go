@@ -107,7 +107,12 @@ func (s Service) Repository() string {
 	if len(s.Images) == 0 {
 		return s.Name
 	}
-	dir, last := path.Split(s.Images[0].Name)
+	return RepositoryOf(s.Images[0].Name)
+}
+
+// RepositoryOf returns docker.io/library/postgres for docker.io/library/postgres:17, also with a digest.
+func RepositoryOf(reference string) string {
+	dir, last := path.Split(reference)
 	name, _, _ := strings.Cut(strings.Replace(last, "@", ":", 1), ":")
 	return dir + name
 }

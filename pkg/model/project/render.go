@@ -141,16 +141,7 @@ func (s Service) aliasedNetworks(group string, isBalanced bool) map[string]objec
 // A Mapping is a whole network or volume, for Compose's loader to convert.
 type Mapping = map[string]any
 
-// NetworkMappings returns the service's networks by their keys in the Compose file.
-func (s Service) NetworkMappings() map[string]Mapping { return mappings(s.Resources["networks"]) }
-
-// VolumeMappings returns the service's volumes by their keys in the Compose file.
-func (s Service) VolumeMappings() map[string]Mapping { return mappings(s.Resources["volumes"]) }
-
-func mappings(resources object) map[string]Mapping {
-	all := map[string]Mapping{}
-	for key := range resources {
-		all[key] = field[Mapping](resources, key)
-	}
-	return all
+// Mappings returns the resources of a kind, such as "volumes", by their keys in the Compose file.
+func (r Resources) Mappings(kind string) map[string]Mapping {
+	return decode[map[string]Mapping](encode(r[kind]))
 }

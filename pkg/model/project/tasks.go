@@ -17,13 +17,10 @@ const InheritedVerb = "scheduled-backups"
 
 // Tasks is what happens to a service on a schedule. A job can have only the cluster's backups.
 type Tasks struct {
-	Job    *Job    `json:"job,omitempty"`
-	Backup *Backup `json:"backup,omitempty"`
-
-	// Release 0.6.0 ignores the rest.
-
+	Job           *Job           `json:"job,omitempty"`
+	Backup        *Backup        `json:"backup,omitempty"`
 	BackupOptions *BackupOptions `json:"backupOptions,omitempty"`
-	// NoBackupFirst says that the project has turned off the backups before a deploy that release 0.6.0 did not take.
+	// NoBackupFirst says that the project has turned off the backups before a deploy.
 	NoBackupFirst bool `json:"noBackupFirst,omitempty"`
 
 	Unknown codec.Unknown `json:",embed"`
@@ -38,7 +35,7 @@ type Job struct {
 	Unknown codec.Unknown `json:",embed"`
 }
 
-// A Timing has the settings of a schedule that release 0.5.0 ignores.
+// A Timing has the settings that go with a schedule.
 type Timing struct {
 	Zone    string        `json:"zone,omitempty"`
 	Timeout time.Duration `json:"timeout,omitempty"` // of a run
@@ -54,12 +51,9 @@ type Backup struct {
 	Dump    []string `json:"dump,omitempty"`
 	Restore []string `json:"restore,omitempty"`
 	Live    bool     `json:"live,omitempty"` // the files are read while the service runs
-
-	// Release 0.5.0 ignores the rest.
-
 	Timing
 	Files map[string][]byte `json:"files,omitempty"` // by their paths in restic's container
-	// MisreadPassword is what release 0.5.0 made of a password without quotes, and created the repository with.
+	// MisreadPassword is what YAML makes of a password without quotes. An old repository may have been created with it.
 	MisreadPassword string        `json:"misreadPassword,omitempty"`
 	TrialInterval   time.Duration `json:"trialInterval,omitempty"` // 0 for the default, or NoTrials
 	OnlyVerifies    bool          `json:"onlyVerifies,omitempty"`  // a trial does not start the service
@@ -70,14 +64,14 @@ type Backup struct {
 	Image       *Image   `json:"image,omitempty"`
 	Stops       bool     `json:"stops,omitempty"`
 	Leaves      []string `json:"leaves,omitempty"` // the Data that is excluded, or is another service's to save, and excluded subpaths
-	// Reads has the volumes that are saved although the service only reads them. Release 0.8.0 ignores it.
+	// Reads has the volumes that are saved although the service only reads them.
 	Reads []string `json:"reads,omitempty"`
 	// OutlastsStop keeps the schedule of a stopped service, because another still writes to its data.
 	OutlastsStop bool `json:"outlastsStop,omitempty"`
 	// KeepWithin is the age up to which all snapshots stay, whatever Keep says. See ClusterBackup.Window.
 	KeepWithin time.Duration `json:"keepWithin,omitempty"`
 	// PrefersHourly has the backups run every hour where that is cheap. Schedule is then daily, and holds for the rest.
-	// Release 0.7.0 ignores it. See runs.WhyDaily.
+	// See runs.WhyDaily.
 	PrefersHourly bool `json:"prefersHourly,omitempty"`
 
 	Unknown codec.Unknown `json:",embed"`

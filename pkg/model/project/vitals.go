@@ -42,7 +42,7 @@ type Vitals struct {
 	Usage      Usage     `json:"usage,omitzero"`
 	History    []Usage   `json:"history,omitempty"` // of the last hour, oldest first
 
-	// Remedy says what to do about Problem. Release 0.6.0 gives none.
+	// Remedy says what to do about Problem.
 	Remedy finding.Remedy `json:"remedy,omitzero"`
 	// Uptime is the time since Started by the node's clock, from which the caller's may differ.
 	Uptime time.Duration `json:"uptime,omitempty"`

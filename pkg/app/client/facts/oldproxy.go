@@ -2,6 +2,7 @@ package facts
 
 import (
 	"context"
+	"path"
 	"strings"
 
 	"github.com/corebox-os/corebox/pkg/app/client/internal/oldproxy"
@@ -30,7 +31,7 @@ func (r *Reader) noteOldProxies(ctx context.Context, c *Change) {
 // containersOf returns all containers of the old host, because a proxy and its middlewares are often in another project.
 func containersOf(site *oldsite.Site) (all []oldproxy.Container) {
 	add := func(old oldsite.Container, service string) {
-		c := oldproxy.Container{Service: service, Image: project.BaseOfImage(old.Image.Name), Labels: old.Labels, Args: old.Args, Environment: map[string]string{}}
+		c := oldproxy.Container{Service: service, Image: path.Base(project.RepositoryOf(old.Image.Name)), Labels: old.Labels, Args: old.Args, Environment: map[string]string{}}
 		for _, variable := range old.Env {
 			name, value, _ := strings.Cut(variable, "=")
 			c.Environment[name] = value

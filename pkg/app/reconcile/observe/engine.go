@@ -211,7 +211,7 @@ func (v observation) findNetworks(ctx context.Context) error {
 	}
 	wanted := map[string]project.Mapping{}
 	for _, s := range slices.Backward(v.Services) { // as spec.Render does
-		maps.Copy(wanted, s.NetworkMappings())
+		maps.Copy(wanted, s.Resources.Mappings("networks"))
 	}
 	for _, found := range all.Items {
 		n := state.Network{ID: found.ID, Name: found.Name, Project: found.Labels[api.ProjectLabel], Key: found.Labels[api.NetworkLabel]}

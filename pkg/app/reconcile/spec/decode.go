@@ -11,7 +11,7 @@ import (
 type (
 	Dependency  = project.Dependency
 	Network     = project.Network
-	Port        = project.Binding
+	Port        = project.Port
 	Resource    = project.Resource
 	VolumeEntry = project.VolumeEntry
 )
@@ -30,7 +30,7 @@ func Decode(definition project.Service) Service {
 		Digest:  summary.Digest, Settings: summary.Settings, Command: summary.Command, NamedTargets: strings.Split(summary.NamedTargets, "\n"),
 		Image: Image{Name: definition.ImageReference()}, Replicas: definition.Scale(), Order: orderOf(definition), ContainerName: definition.ContainerName(),
 		Dependencies: definition.Dependencies(), Hosts: definition.Hosts(),
-		NetworkMode: definition.NetworkMode(), Networks: definition.Networks(), Ports: definition.Bindings(), Exposed: definition.Exposed(),
+		NetworkMode: definition.NetworkMode(), Networks: definition.Networks(), Ports: definition.Ports(), Exposed: definition.Exposed(),
 		Volumes: definition.Volumes(), Devices: definition.Devices(),
 		HasHealthcheck: summary.Healthcheck, HasLinks: definition.HasLinks(), HasSchedule: definition.Tasks().Job != nil,
 	}

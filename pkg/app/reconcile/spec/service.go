@@ -5,7 +5,6 @@
 package spec
 
 import (
-	"path"
 	"slices"
 	"strings"
 
@@ -131,11 +130,7 @@ func (i Image) Is(other Image) bool {
 func (i Image) digest() string { return i.Name[strings.LastIndex(i.Name, "@")+1:] }
 
 // Repository returns the name without its tag and digest.
-func (i Image) Repository() string {
-	image, _, _ := strings.Cut(i.Name, "@")
-	name, _, _ := strings.Cut(path.Base(image), ":")
-	return path.Join(path.Dir(image), name)
-}
+func (i Image) Repository() string { return project.RepositoryOf(i.Name) }
 
 // DependsOn reports whether a service names another in its depends_on.
 func (s Service) DependsOn(name string) bool {

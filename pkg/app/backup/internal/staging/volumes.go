@@ -82,7 +82,7 @@ func anonymousVolume(ctx context.Context, o *operation.Operation, f *state.Facts
 // namedVolume does as Compose would, which then takes the volume for its own.
 func namedVolume(ctx context.Context, o *operation.Operation, f *state.Facts, s spec.Service, name string) error {
 	options := client.VolumeCreateOptions{Name: name} // for an adopted or an external volume
-	for key, mapping := range s.VolumeMappings() {
+	for key, mapping := range s.Resources.Mappings("volumes") {
 		var config types.VolumeConfig
 		if err := loader.Transform(mapping, &config); err != nil {
 			return err

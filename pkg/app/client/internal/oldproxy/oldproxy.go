@@ -80,7 +80,7 @@ func Routes(c Container, host []Container) []Route {
 	return slices.Concat(traefikRoutes(c, host), traefik1Routes(c), nginxRoutes(c, host), caddyRoutes(c, host))
 }
 
-// OfImage returns the proxy that an image has, or "". It takes the result of project.BaseOfImage.
+// OfImage returns the proxy that an image has, or "". It takes a name like that of project.Service.ImageName.
 func OfImage(name string) Proxy {
 	return map[string]Proxy{"traefik": Traefik, "nginx-proxy": Nginx, "docker-gen": Nginx, "caddy-docker-proxy": Caddy}[name]
 }

@@ -33,12 +33,10 @@ func (k Known) Unknown(s project.Service) []string {
 }
 
 func (k Known) hasRepository(service, reference string) bool {
-	isSame := func(image project.Image) bool { return repositoryOf(image.Pinned) == repositoryOf(reference) }
+	isSame := func(image project.Image) bool {
+		return project.RepositoryOf(image.Pinned) == project.RepositoryOf(reference)
+	}
 	return slices.ContainsFunc(k, func(s project.Service) bool { return s.Name == service && slices.ContainsFunc(s.Images, isSame) })
-}
-
-func repositoryOf(reference string) string {
-	return project.Service{Images: []project.Image{{Name: reference}}}.Repository()
 }
 
 // differences does not go by Summary, which a definition can state for itself.

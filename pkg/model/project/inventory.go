@@ -10,7 +10,7 @@ type Stored struct {
 	Group    string   `json:"application"`
 	Services []string `json:"services,omitempty"`
 	Name     string   `json:"name"` // for people
-	// DataNames are its names in Service.Data, in a Step and in the record of a backup. Release 0.6.0 sends none.
+	// DataNames are its names in Service.Data, in a Step and in the record of a backup.
 	DataNames []string `json:"dataNames,omitempty"`
 	Path      string   `json:"path"`
 	Bytes     uint64   `json:"bytes"`
@@ -24,7 +24,7 @@ type Stored struct {
 	External bool `json:"external,omitempty"`
 	// IsBorrowed says that another application has created it.
 	IsBorrowed bool `json:"borrowed,omitempty"`
-	// Kind is empty for a volume or a directory that its service declares. Release 0.7.0 sends none.
+	// Kind is empty for a volume or a directory that its service declares.
 	Kind StoredKind `json:"kind,omitempty"`
 }
 
