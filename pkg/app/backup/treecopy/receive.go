@@ -11,6 +11,8 @@ import (
 	"path/filepath"
 
 	"golang.org/x/sys/unix"
+
+	"github.com/corebox-os/corebox/pkg/base/atomicfile"
 )
 
 // BufferSize is the least for the reader of Receive. It limits a file's path and extended attributes.
@@ -29,7 +31,7 @@ func Receive(in *bufio.Reader, top string) error {
 	if err := Apply(in, top); err != nil {
 		return err
 	}
-	return syncFileSystem(filepath.Dir(top))
+	return atomicfile.SyncAll(filepath.Dir(top))
 }
 
 // Apply is Receive without the sync, for a pass during which the writers are paused.
@@ -178,13 +180,4 @@ func (r receiver) setXattrs(file string, wanted []Xattr) error {
 		}
 	}
 	return nil
-}
-
-func syncFileSystem(name string) error {
-	file, err := os.OpenFile(name, os.O_RDONLY|unix.O_NOFOLLOW|unix.O_NONBLOCK, 0)
-	if err != nil {
-		return err
-	}
-	defer func() { _ = file.Close() }() // it was only read
-	return unix.Syncfs(int(file.Fd()))
 }
