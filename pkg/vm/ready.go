@@ -171,7 +171,7 @@ func (n *Node) run(ctx context.Context, input []byte, command string) (string, e
 	}
 	cmd.Stdin = bytes.NewReader(input)
 	output, err := cmd.Output()
-	if exit := (*exec.ExitError)(nil); errors.As(err, &exit) {
+	if exit, isExit := errors.AsType[*exec.ExitError](err); isExit {
 		return "", fmt.Errorf("cannot run a command on %s: %w: %s", n.Name, err, bytes.TrimSpace(append(output, exit.Stderr...)))
 	}
 	return string(output), err

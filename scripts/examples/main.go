@@ -118,8 +118,7 @@ func run(input, program string, args ...string) (output string, ok bool, err err
 	cmd := exec.Command(program, args...)
 	cmd.Stdin = strings.NewReader(input)
 	text, err := cmd.CombinedOutput()
-	var exit *exec.ExitError
-	if errors.As(err, &exit) && exit.ExitCode() == 1 {
+	if exit, isExit := errors.AsType[*exec.ExitError](err); isExit && exit.ExitCode() == 1 {
 		return string(text), false, nil
 	}
 	return string(text), err == nil, err

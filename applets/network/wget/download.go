@@ -111,8 +111,7 @@ func (x *transfer) attempt() (f *failure, retry bool) {
 	}
 	n, err := io.Copy(struct{ io.Writer }{x.file}, response.Body) // so that only a write fails with a PathError
 	x.offset += n
-	var write *fs.PathError
-	if errors.As(err, &write) {
+	if _, isWrite := errors.AsType[*fs.PathError](err); isWrite {
 		return &failure{err, exitFile}, false
 	} else if err != nil {
 		return x.classify(err)

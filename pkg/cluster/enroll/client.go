@@ -74,7 +74,7 @@ func (c Client) connect(ctx context.Context, peer string, verify func(tls.Connec
 		return nil, err
 	}
 	plain, err := (&net.Dialer{Timeout: DialTimeout}).DialContext(ctx, "tcp", peer)
-	if failed := new(net.OpError); errors.As(err, &failed) {
+	if failed, isOfDial := errors.AsType[*net.OpError](err); isOfDial {
 		return nil, failed.Err // without the address again
 	} else if err != nil {
 		return nil, err

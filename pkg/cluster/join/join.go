@@ -94,7 +94,7 @@ func (h Host) enter(ctx context.Context, t token.Token, o Options, peers []netip
 		SecondAddress: SecondAddress(local.State{Interface: own.link, Node: registry.Node{Address: own.address}}),
 	}
 	grant, err := h.apply(ctx, candidate{enroll.Client{Key: key, Token: &t, Now: time.Now}, request, peers}, o)
-	if refused := new(authority.Refusal); errors.As(err, &refused) && refused.Kind == authority.Expelled {
+	if refused, isRefusal := errors.AsType[*authority.Refusal](err); isRefusal && refused.Kind == authority.Expelled {
 		// An interrupted attempt was removed from the cluster; the next one has a new identity.
 		return errors.Join(errors.New(refused.Reason), h.remove(local.KeyFile))
 	}

@@ -58,8 +58,7 @@ func (r Reader) Plan(ctx context.Context, p catalog.Point) (catalog.Plan, error)
 		return catalog.Plan{}, err
 	}
 	plan, err := catalog.Choose(all, p, r.Labels(ctx))
-	var gap *catalog.GapError
-	if errors.As(err, &gap) {
+	if gap, isGap := errors.AsType[*catalog.GapError](err); isGap {
 		return plan, r.nameGap(ctx, gap)
 	}
 	return plan, err

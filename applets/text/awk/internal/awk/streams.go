@@ -174,8 +174,8 @@ func (m *Machine) command(line string) *exec.Cmd {
 
 // status is what close and system return: the exit code, or 256 and the signal.
 func status(err error) int {
-	var exit *exec.ExitError
-	if !errors.As(err, &exit) {
+	exit, isExit := errors.AsType[*exec.ExitError](err)
+	if !isExit {
 		check(err)
 		return 0
 	}
