@@ -102,7 +102,7 @@ func (m *Monitor) Findings(ctx context.Context, now time.Time) (findings []findi
 // judge gives a finding its cause, if there is something wrong with the schedule.
 func (w watched) judge(f finding.Finding, now time.Time) finding.Finding {
 	if w.wasRead {
-		f = f.WithStoredText(w.record.Problem(w.schedule, w.since, now), f.Application)
+		f = f.WithStoredText(w.record.Problem(w.schedule, w.since, now))
 		if w.record.awaitsRetry(now) {
 			f.Severity = finding.Pending
 		}

@@ -68,8 +68,6 @@ type Subject struct {
 	Domain      string `json:"domain,omitempty"`
 	// Name tells the subject from the others of its kind on the node. It ends the finding's topic.
 	Name string `json:"name,omitempty"`
-	// IsAmbiguous says that a node of an earlier release has given only a name, which may belong to any application.
-	IsAmbiguous bool `json:"-"`
 }
 
 // A Finding is one thing that is wrong. Every role may read it. It stays the same while its cause does, because each

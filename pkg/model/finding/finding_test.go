@@ -19,7 +19,7 @@ func TestAdviceRepeatsTheOptions(t *testing.T) {
 	require.Equal(t, "it printed 'appctl rm'; see 'appctl --context staging logs -p shop web' or 'nodectl nodes --context staging', "+
 		"and run 'appctl --context staging deploy -f 'a b.yaml' --env-file x --pull'", f.Text(o))
 
-	stored := Finding{}.WithStoredText("it has failed; run 'nodectl group rollback shop' first", "shop")
+	stored := Finding{}.WithStoredText("it has failed; run 'appctl rollback -p shop' first")
 	require.Equal(t, "it has failed; run 'appctl --context staging rollback -p shop' first", stored.Text(o))
 }
 

@@ -183,7 +183,7 @@ func (s clusterSample) writeNodes(m *metrics.Writer) {
 	unreachable := gauges(m, "corebox_cluster_node_unreachable", "1 for each live node that does not respond at its advertised address.")
 	isAboutAddress := func(f finding.Finding) bool { return f.Kind == finding.Unreachable }
 	for _, n := range s.Nodes {
-		if slices.ContainsFunc(judge.Node(n.Name, n.Status, nil), isAboutAddress) {
+		if slices.ContainsFunc(judge.Node(n.Name, n.Status), isAboutAddress) {
 			unreachable(1, "node", n.Name)
 		}
 	}

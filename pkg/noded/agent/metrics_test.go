@@ -11,6 +11,8 @@ import (
 	"github.com/corebox-os/corebox/pkg/app/rollout"
 	"github.com/corebox-os/corebox/pkg/base/metrics"
 	"github.com/corebox-os/corebox/pkg/cluster/registry"
+	"github.com/corebox-os/corebox/pkg/model/finding"
+	"github.com/corebox-os/corebox/pkg/model/project"
 )
 
 const docsDir = "../../../docs/"
@@ -22,7 +24,7 @@ func allMetrics(t *testing.T) string {
 	if err != nil {
 		t.Fatal(err)
 	}
-	unreachable := &registry.Status{Problems: []string{overview.AddressTopic + "no response"}}
+	unreachable := &registry.Status{Compose: project.OwnAbility, Findings: []finding.Finding{{Kind: finding.Unreachable, Cause: "no response"}}}
 	cluster := clusterSample{groups: []rollout.Status{{Name: "web", Rollout: rollout.Rollout{Phase: rollout.Reverted}}, {Name: "db", Problem: "no live node"}}}
 	cluster.Store = overview.Store{Quorum: true, Alarms: []string{"NOSPACE"}}
 	cluster.Nodes = []overview.Node{

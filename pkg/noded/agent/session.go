@@ -192,7 +192,7 @@ func status(env *Env, bootID string) string {
 	s.Warnings = map[string]string{}
 	for _, topic := range slices.Sorted(maps.Keys(findings)) {
 		f := findings[topic]
-		switch f.Severity { // clients and replicas of release 0.6.0 read only the text
+		switch f.Severity {
 		case finding.Problem:
 			s.Problems = append(s.Problems, shorten(topic+": "+f.Error()))
 		case finding.Warning:

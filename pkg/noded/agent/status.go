@@ -90,7 +90,7 @@ func runUpdates(ctx context.Context, env *Env) error {
 	var last []finding.Finding
 	for attempt := 1; ; attempt++ {
 		_ = control.Client{Socket: env.Root.Path(control.Socket)}.Follow(ctx, func(s control.Status) {
-			last = finding.FromWarnings(s.Problems, "")
+			last = s.Findings
 			warn(last...)
 			switch {
 			case s.Failed:

@@ -29,7 +29,7 @@ func TestARolloutTo200NodesFitsAScreen(t *testing.T) {
 			progress.Failures = map[string]rollout.Failure{"web": {Revision: 8, Assignment: project.AssignmentRef{Document: "new"}, Reason: "it is odd"}}
 		}
 		putJSON(f, layout.Nodes+name, registry.Node{Name: name})
-		putJSON(f, layout.Live+name, registry.Status{})
+		putJSON(f, layout.Live+name, registry.Status{Compose: project.OwnAbility})
 		putJSON(f, layout.Progress+name, progress)
 	}
 	putJSON(f, keys.Rollouts+"web", rollout.Rollout{Target: f.revision(8, "new", ""), Stable: f.revision(7, "old", ""), Phase: rollout.Rolling})

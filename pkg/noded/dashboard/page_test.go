@@ -14,6 +14,7 @@ import (
 
 	"github.com/corebox-os/corebox/pkg/app/rollout"
 	"github.com/corebox-os/corebox/pkg/cluster/registry"
+	"github.com/corebox-os/corebox/pkg/model/finding"
 	"github.com/corebox-os/corebox/pkg/model/layout"
 	"github.com/corebox-os/corebox/pkg/model/project"
 	"github.com/corebox-os/corebox/pkg/model/service"
@@ -51,10 +52,10 @@ func (f *fixture) populate() {
 		if putJSON(f, layout.Rollouts+"nodes/"+name, progress); name == "web-4" {
 			continue
 		}
-		status := registry.Status{Version: "0.3.0", Update: "idle"}
+		status := registry.Status{Compose: project.OwnAbility, Version: "0.3.0", Update: "idle"}
 		status.Usage = registry.Usage{DiskPercent: 42, DiskBytes: 80 << 30, MemoryPercent: 61, MemoryBytes: 4 << 30}
 		if name == "db-2" {
-			status = registry.Status{Version: "0.2.0", Update: "downloading:0.3.0"}
+			status = registry.Status{Compose: project.OwnAbility, Version: "0.2.0", Update: "downloading:0.3.0"}
 		}
 		if name == "db-1" {
 			status.Tunnel = tunnel.Report{Phase: tunnel.Running, Peers: map[string]tunnel.State{"db-2": tunnel.Clear}}
@@ -114,7 +115,7 @@ func TestPage(t *testing.T) {
 	b.Sees("#nodes tbody tr", "down")
 
 	f.put(layout.Nodes+"x", fmt.Sprintf(`{"name":%q,"labels":{"__proto__":%[1]q}}`, markup))
-	putJSON(f, layout.Live+markup, registry.Status{Version: markup, Update: markup, Problems: []string{markup}})
+	putJSON(f, layout.Live+markup, registry.Status{Compose: project.OwnAbility, Version: markup, Update: markup, Problems: []string{markup}, Findings: []finding.Finding{{Kind: markup}}})
 	putJSON(f, layout.Rollouts+"groups/"+markup, rollout.Rollout{Target: rollout.Revision{Author: markup}, Phase: "__proto__", Failure: &rollout.Failure{Node: markup, Reason: markup}})
 	f.put(markup, markup)
 	b.Fill("#filter", "<img")

@@ -84,7 +84,7 @@ func TestDoubtFromElsewhereInTheCluster(t *testing.T) {
 	witness := overview.Node{Entry: registry.Entry{Node: registry.Node{Name: "other", Replica: true}}}
 	unreachable := told{Node: "n", Scope: finding.Scope{Kind: finding.Unreachable}}
 	require.True(t, newView(overview.Cluster{Nodes: []overview.Node{witness}}, nil, nil).isInDoubt(unreachable))
-	witness.Status = &registry.Status{}
+	witness.Status = &registry.Status{Compose: project.OwnAbility}
 	require.False(t, newView(overview.Cluster{Nodes: []overview.Node{witness}}, nil, nil).isInDoubt(unreachable))
 }
 

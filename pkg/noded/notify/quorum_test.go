@@ -33,7 +33,7 @@ func (s *loneStore) Get(ctx context.Context, key string, options ...clientv3.OpO
 func TestALostQuorumIsOneMessageAndItsEndAnother(t *testing.T) {
 	f := newFixture(t)
 	f.put(notifyconf.Key, encode(notifyconf.Settings{Webhook: f.url, Template: notifyconf.Placeholder, Delay: notifyconf.DefaultDelay}))
-	f.put(layout.Live+"a", "{}")
+	f.put(layout.Live+"a", `{"compose": 9}`)
 	store, dir, seesA := &loneStore{KV: f.store.KV}, t.TempDir(), true
 	start := func(node string) *quorumAlarm {
 		q := newQuorumAlarm(store, node, filepath.Join(dir, node))
@@ -77,7 +77,7 @@ func TestALostQuorumIsOneMessageAndItsEndAnother(t *testing.T) {
 func TestNoReplicaLeavesTheMessageToOneThatCannotSendIt(t *testing.T) {
 	f := newFixture(t)
 	f.put(notifyconf.Key, encode(notifyconf.Settings{Webhook: f.url, Template: notifyconf.Placeholder, Delay: notifyconf.DefaultDelay}))
-	f.put(layout.Live+"a", "{}")
+	f.put(layout.Live+"a", `{"compose": 9}`)
 	b := newQuorumAlarm(f.store.KV, "b", filepath.Join(t.TempDir(), "sent"))
 	b.responds = func(_ context.Context, to netip.AddrPort) bool { return to.Port() != layout.PeerPort } // its kvd has not started
 	for range 2 * notifyconf.DefaultDelay / maxInterval {

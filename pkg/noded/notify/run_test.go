@@ -53,7 +53,7 @@ func newFixture(t *testing.T) *fixture {
 	f.put(layout.FormatKey, layout.Format)
 	for _, name := range []string{"a", "b"} {
 		f.put(layout.Nodes+name, `{"replica": true, "name": "`+name+`"}`)
-		f.put(layout.Live+name, `{"notifies": true}`)
+		f.put(layout.Live+name, `{"compose": 9}`)
 	}
 	return f
 }
@@ -107,7 +107,7 @@ func TestEachProblemArrivesOnce(t *testing.T) {
 
 	t.Log("the receiver is down")
 	f.status.Store(http.StatusBadGateway)
-	f.put(layout.Live+"b", `{"notifies": true, "warnings": {"disk /var": "full"}}`)
+	f.put(layout.Live+"b", `{"compose": 9, "findings": [{"kind": "disk", "name": "/var", "severity": "warning", "cause": "full"}]}`)
 	f.pass(a, b)
 	warning, _ := f.warnings.Load("a webhook")
 	require.Contains(t, fmt.Sprint(warning), "502")
@@ -120,13 +120,13 @@ func TestEachProblemArrivesOnce(t *testing.T) {
 	f.put(layout.Reboots+"a", "the old boot")
 	f.delete(layout.Live + "a")
 	require.Empty(t, f.pass(b))
-	f.put(layout.Live+"a", `{"notifies": true}`)
+	f.put(layout.Live+"a", `{"compose": 9}`)
 	require.Empty(t, f.pass(f.replica("a"), b))
 	f.delete(layout.Live + "a")
 	require.Equal(t, []string{"PROBLEM a: down: it is off, or cut off from the store\nNext, on your workstation: nodectl nodes"}, f.pass(b))
 
 	t.Log("it returns, and the store is full")
-	f.put(layout.Live+"a", `{}`)
+	f.put(layout.Live+"a", `{"compose": 8}`)
 	working := f.store.KV
 	f.store.KV = fullStore{working}
 	a = f.replica("a")

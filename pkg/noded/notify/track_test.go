@@ -12,7 +12,6 @@ import (
 
 	"github.com/corebox-os/corebox/pkg/app/client/overview"
 	"github.com/corebox-os/corebox/pkg/app/rollout"
-	"github.com/corebox-os/corebox/pkg/app/runs"
 	"github.com/corebox-os/corebox/pkg/app/store/judge"
 	"github.com/corebox-os/corebox/pkg/cluster/notifyconf"
 	"github.com/corebox-os/corebox/pkg/cluster/registry"
@@ -32,9 +31,30 @@ type story struct {
 
 func newStory() *story { return &story{tracker: tracker{}} }
 
+// publishing returns the status of a node with some problems, each as "TOPIC: CAUSE".
+func publishing(problems []string) *registry.Status {
+	status := &registry.Status{Compose: project.OwnAbility, Problems: problems}
+	for _, line := range problems {
+		topic, cause, _ := strings.Cut(line, ": ")
+		f := finding.New(topic, cause)
+		if f.Kind == finding.Health {
+			f.Checks = strings.Split(cause, ", ")
+		}
+		status.Findings = append(status.Findings, f)
+	}
+	return status
+}
+
+// report is pass for a node that publishes one finding.
+func (s *story) report(d time.Duration, f finding.Finding) []string {
+	s.typed = []finding.Finding{f}
+	defer func() { s.typed = nil }()
+	return s.pass(d)
+}
+
 // pass returns the messages of a time in which the node has some problems, or is "down".
 func (s *story) pass(d time.Duration, problems ...string) (messages []string) {
-	n := overview.Node{Entry: registry.Entry{Node: registry.Node{Name: "n"}, Status: &registry.Status{Problems: problems}}}
+	n := overview.Node{Entry: registry.Entry{Node: registry.Node{Name: "n"}, Status: publishing(problems)}}
 	if strings.Join(problems, "") == "down" {
 		n.Health, n.Status = overview.Down, nil
 	}
@@ -125,24 +145,20 @@ func TestWhatDoesNotFitFollows(t *testing.T) {
 }
 
 func TestAProblemThatGetsWorseIsSentOnceMore(t *testing.T) {
-	backup := func(r runs.Record) string { return "backup a/b: " + r.Problem("@daily", time.Time{}, time.Now()) }
-	for mild, grave := range map[string]string{
-		backup(runs.Record{}):            backup(runs.Record{Failure: "x"}),
-		"disk /var: it is over 85% full": "disk /var: it is over 95% full",
-	} {
-		s := newStory()
-		require.Len(t, s.pass(time.Hour, mild), 1)
-		require.Len(t, s.pass(time.Hour, grave), 1, grave)
-		require.Empty(t, s.pass(time.Hour, mild))
-		require.Empty(t, s.pass(time.Hour, grave))
-		require.Len(t, s.pass(notifyconf.DefaultDelay), 1)
-	}
+	backup := finding.New("backup a/b", "it is overdue")
+	mild, grave := backup.OfRun(false, false), backup.OfRun(true, false)
+	s := newStory()
+	require.Len(t, s.report(time.Hour, mild), 1)
+	require.Len(t, s.report(time.Hour, grave), 1)
+	require.Empty(t, s.report(time.Hour, mild))
+	require.Empty(t, s.report(time.Hour, grave))
+	require.Len(t, s.pass(notifyconf.DefaultDelay), 1)
 }
 
 func TestAChannelMayBeAwayForAWhile(t *testing.T) {
-	s := newStory()
-	require.Empty(t, s.pass(Excuse, "update check: connection refused"))
-	require.Len(t, s.pass(notifyconf.DefaultDelay, "update check: connection refused"), 1)
+	s, outage := newStory(), finding.Finding{Kind: "update check", Cause: "connection refused", MayPass: true}
+	require.Empty(t, s.report(Excuse, outage))
+	require.Len(t, s.report(notifyconf.DefaultDelay, outage), 1)
 	require.Len(t, newStory().pass(notifyconf.DefaultDelay, "update check: it has expired"), 1)
 }
 
@@ -175,7 +191,7 @@ func TestABrokenImageIsOneProblem(t *testing.T) {
 		return judge.Groups([]rollout.Status{s}, nil)[0]
 	}
 	warning := func(text string) finding.Finding {
-		return finding.FromWarnings(map[string]string{"image web": text}, "shop")[0]
+		return finding.FromStoredWarnings(map[string]string{"image web": text}, "shop")[0]
 	}
 	failed, image := failure(2), warning("its tag has moved to an image that has failed or was rolled back, and is not tried again")
 	s := newStory()

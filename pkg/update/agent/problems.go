@@ -1,6 +1,8 @@
 package agent
 
 import (
+	"crypto/x509"
+	"errors"
 	"fmt"
 	"maps"
 	"os"
@@ -11,9 +13,11 @@ import (
 
 	"github.com/corebox-os/corebox/pkg/base/redact"
 	"github.com/corebox-os/corebox/pkg/disk/esp"
+	"github.com/corebox-os/corebox/pkg/model/finding"
 	"github.com/corebox-os/corebox/pkg/update/config"
 	"github.com/corebox-os/corebox/pkg/update/control"
 	"github.com/corebox-os/corebox/pkg/update/internal/plan"
+	"github.com/corebox-os/corebox/pkg/update/internal/tufclient"
 )
 
 // These limits are those of docs/prometheus/update-alerts.yml.
@@ -44,50 +48,77 @@ type lag struct {
 	failed    []string  // newer ones that have not
 }
 
-// problems returns control.Status.Problems. They leave the node, so they lack the reasons that may
+// findings returns control.Status.Findings. They leave the node, so they lack the reasons that may
 // quote a hook, a health check or a setting.
-func (l lag) problems(now time.Time) map[string]string {
-	const see = "; see 'updatectl status'"
+func (l lag) findings(now time.Time) (all []finding.Finding) {
 	olderThan := func(limit time.Duration, t time.Time) bool { return !t.IsZero() && now.Sub(t) > limit }
-	problems := map[string]string{}
+	warn := func(topic, cause string, remedy finding.Remedy) {
+		all = append(all, finding.Finding{Kind: finding.Kind(topic), Severity: finding.Warning, Cause: cause, Remedy: remedy})
+	}
+	see := finding.See(finding.Command{Program: "updatectl", Verb: "status"})
+	see.Next = finding.OnNode("updatectl", "status")
+
 	if l.checkErr != nil {
-		problems["update check"] = fmt.Sprintf("%.270s%s", redact.URLs(printable(l.checkErr.Error())), see)
+		all = append(all, finding.Finding{
+			Kind: "update check", Severity: finding.Warning, Cause: fmt.Sprintf("%.270s", redact.URLs(printable(l.checkErr.Error()))), Remedy: see,
+			MayPass: !isExpiry(l.checkErr),
+		})
 	} else if l.status.Error != "" {
-		problems["updater"] = "it has an error" + see
+		warn("updater", "it has an error", see)
 	}
 	for _, version := range l.failed {
-		problems["update to "+version] = "that version has failed, and the node fell back to " + l.kept + see
+		warn("update to "+version, "that version has failed, and the node fell back to "+l.kept, see)
 	}
+
 	hasStalled := slices.ContainsFunc([]plan.Cause{plan.ForLock, plan.ForHook, plan.ForRetry, plan.ForBoot}, func(cause plan.Cause) bool {
 		return l.waits.total(cause, now) > maxStall
 	})
 	switch {
 	case olderThan(maxLockAge, l.lock.Since):
-		problems["update reboot"] = printable(l.lock.Name) + " has held the reboot lock for over 2 hours" + see
+		warn("update reboot", printable(l.lock.Name)+" has held the reboot lock for over 2 hours", see)
 	case olderThan(maxPending, l.waits.started):
-		problems["update reboot"] = "an update has waited for over 8 days" + see
+		warn("update reboot", "an update has waited for over 8 days", see)
 	case hasStalled:
-		problems["update reboot"] = "an update has been held up for over 6 hours" + see
+		warn("update reboot", "an update has been held up for over 6 hours", see)
 	}
+
+	running := l.status.Running.Version
 	if olderThan(maxReleaseAge, l.released) || olderThan(maxReleaseAge, l.installed) {
-		advice := see
+		remedy := see
 		if l.status.State == control.Unconfigured {
-			advice = "; install a newer one on your workstation, and run 'nodectl upgrade'"
+			remedy = finding.Advise("install a newer one on your workstation, and run %s", finding.Nodectl("upgrade"))
 		}
-		problems["old release"] = l.status.Running.Version + " is over 60 days old" + advice
+		warn("old release", running+" is over 60 days old", remedy)
 	} else if olderThan(maxReleaseAge, l.source) {
-		advice := "its publisher has to take corebox's own fixes"
+		remedy := finding.Suggest("its publisher has to take corebox's own fixes")
+		remedy.Next = see.Next
 		if l.status.Manual {
-			advice = "take corebox's own fixes with 'make upgrade PULL=yes'"
+			remedy = finding.Advise("take corebox's own fixes with %s", finding.Command{Program: "make", Verb: "upgrade", Args: []string{"PULL=yes"}})
 		}
-		problems["old release"] = fmt.Sprintf("%s is built from source of %s, which is over 60 days old; %s", l.status.Running.Version, l.source.Format(time.DateOnly), advice)
+		warn("old release", fmt.Sprintf("%s is built from source of %s, which is over 60 days old", running, l.source.Format(time.DateOnly)), remedy)
 	}
+
 	last := slices.MaxFunc([]time.Time{l.installed, l.confirmed}, time.Time.Compare)
 	if l.awaitsJob && olderThan(maxSilence, last) {
-		problems["upgrade job"] = "no workstation has upgraded this node or found it up to date since " + last.Format(time.DateOnly) +
-			"; check the daily job that runs 'make upgrade' or 'nodectl upgrade'; 'nodectl upgrade-timer' sets one up"
+		remedy := finding.Advise("check the daily job that runs 'make upgrade' or %s; %s sets one up", finding.Nodectl("upgrade"), finding.Nodectl("upgrade-timer"))
+		warn("upgrade job", "no workstation has upgraded this node or found it up to date since "+last.Format(time.DateOnly), remedy)
 	}
-	return problems
+	return all
+}
+
+// isExpiry tells the expiry of a channel's metadata or certificate from an outage, which may pass by itself.
+func isExpiry(err error) bool {
+	invalid, isOfCertificate := errors.AsType[x509.CertificateInvalidError](err)
+	return errors.Is(err, tufclient.ErrExpired) || isOfCertificate && invalid.Reason == x509.Expired
+}
+
+// byTopic returns control.Status.Problems.
+func byTopic(findings []finding.Finding) map[string]string {
+	texts := map[string]string{}
+	for _, f := range findings {
+		texts[f.Topic()] = f.Error()
+	}
+	return texts
 }
 
 // failures returns lag.kept and lag.failed. A failure ends only when a version at least as new has PASSED the health gate.
@@ -104,6 +135,7 @@ func (a *agent) failures() (kept string, failed []string) {
 			failed = append(failed, version)
 		}
 	}
+	slices.Sort(failed) // the findings must not change their order
 	return kept, failed
 }
 

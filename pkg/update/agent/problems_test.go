@@ -10,11 +10,13 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/corebox-os/corebox/pkg/model/finding"
 	"github.com/corebox-os/corebox/pkg/update/bootdisk"
 	"github.com/corebox-os/corebox/pkg/update/config"
 	"github.com/corebox-os/corebox/pkg/update/control"
 	"github.com/corebox-os/corebox/pkg/update/internal/lock"
 	"github.com/corebox-os/corebox/pkg/update/internal/plan"
+	"github.com/corebox-os/corebox/pkg/update/internal/tufclient"
 )
 
 func TestProblemsComeWithAge(t *testing.T) {
@@ -34,8 +36,8 @@ func TestProblemsComeWithAge(t *testing.T) {
 		"over 6 hours":            {waiting(plan.ForHook), 6 * time.Hour},
 		"n2 has held the re":      {lag{gauges: gauges{lock: lock.Holder{Name: "n2", Since: began}}}, 2 * time.Hour},
 	} {
-		require.Empty(t, c.problems(began.Add(c.after-time.Minute)), want)
-		require.Contains(t, fmt.Sprint(c.problems(began.Add(c.after+time.Minute))), want)
+		require.Empty(t, c.findings(began.Add(c.after-time.Minute)), want)
+		require.Contains(t, fmt.Sprint(c.findings(began.Add(c.after+time.Minute))), want)
 	}
 }
 
@@ -69,10 +71,19 @@ func TestProblemsQuoteNoSecret(t *testing.T) {
 		"updater":      {status: control.Status{Error: "a hook said hunter2"}},
 		"update to 2":  {status: control.Status{Rejected: map[string]string{"2": "a check said hunter2"}}, failed: []string{"2"}},
 	} {
-		problems := l.problems(time.Now())
+		problems := byTopic(l.findings(time.Now()))
 		require.Len(t, problems, 1)
 		require.Contains(t, problems[topic], "'updatectl status'")
 		require.NotContains(t, problems[topic], "hunter2")
+	}
+}
+
+func TestOnlyAnOutageOfTheChannelMayPass(t *testing.T) {
+	for err, mayPass := range map[error]bool{errors.New("the session has expired"): true, fmt.Errorf("it has %w", tufclient.ErrExpired): false} {
+		found := lag{checkErr: err}.findings(time.Now())[0]
+		require.Equal(t, mayPass, found.MayPass, err)
+		require.Equal(t, finding.Warning, found.Severity)
+		require.Equal(t, finding.OnNode("updatectl", "status"), found.Remedy.Next)
 	}
 }
 

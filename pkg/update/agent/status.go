@@ -130,7 +130,8 @@ func (a *agent) publish(step plan.Step) {
 	l.source, l.confirmed = a.sourceDate(), a.confirmed()
 	l.awaitsJob = s.Manual && a.config.Automatic
 	l.kept, l.failed = a.failures()
-	s.Problems = l.problems(time.Now())
+	s.Findings = l.findings(time.Now())
+	s.Problems = byTopic(s.Findings)
 	a.board.post(s, slices.Clone(a.record.History))
 }
 

@@ -13,6 +13,7 @@ package control
 import (
 	"time"
 
+	"github.com/corebox-os/corebox/pkg/model/finding"
 	"github.com/corebox-os/corebox/pkg/update/manifest"
 )
 
@@ -45,7 +46,9 @@ type Status struct {
 	Failed bool `json:"failed,omitempty"`
 	// Manual says that the state is Unconfigured by choice: the node has neither a repository nor a trusted root.
 	Manual bool `json:"manual,omitempty"`
-	// Problems say, by topic, why the node is falling behind. They contain no secret.
+	// Findings are warnings that say why the node is falling behind. They contain no secret.
+	Findings []finding.Finding `json:"findings,omitempty"`
+	// Problems are the same as text, by topic.
 	Problems map[string]string `json:"problems,omitempty"`
 
 	Running   Slot    `json:"running"`

@@ -92,7 +92,7 @@ func (c *Client) History(ctx context.Context, name string) ([]catalog.PastRevisi
 
 // FindingsOf returns what a node of any release reports.
 func FindingsOf(node registry.Entry) []finding.Finding {
-	return judge.Node(node.Name, node.Status, nil)
+	return judge.Node(node.Name, node.Status)
 }
 
 // NodesByService returns all nodes of a cluster, beginning with the nodes that should have a service. It needs no quorum.

@@ -117,7 +117,7 @@ func (c *Catalog) willUpdateData(ctx context.Context, p Project, s project.Servi
 
 // failedLookups returns the lookups that have failed for auto-update. A node may not reach a registry that the workstation does.
 func (c *Catalog) failedLookups(group string) (all []finding.Finding) {
-	for _, f := range finding.FromWarnings(c.Warnings[group], group) {
+	for _, f := range finding.FromStoredWarnings(c.Warnings[group], group) {
 		if f.Topic() == "images" || strings.HasPrefix(f.Cause, LookupFailed) {
 			f.Who = f.Topic() + ":"
 			all = append(all, f)

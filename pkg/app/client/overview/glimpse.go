@@ -49,7 +49,7 @@ func (g *Glimpse) Neglect() (backups, updates []Problem) {
 		if json.Unmarshal(kv.Value, &status) != nil { // the list of problems reports that
 			continue
 		}
-		for _, f := range judge.Node(strings.TrimPrefix(string(kv.Key), layout.Live), &status, nil) {
+		for _, f := range judge.Node(strings.TrimPrefix(string(kv.Key), layout.Live), &status) {
 			p := Problem{Node: f.Node, Group: f.Application, Topic: f.Topic(), Text: f.Error()}
 			isBackup := f.Kind == finding.Backup || p.Topic == "store backup"
 			switch {

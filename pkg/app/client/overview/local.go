@@ -18,7 +18,7 @@ import (
 // LocalWarnings returns those that a node can find without the store. While noded runs, they include its problems.
 func LocalWarnings(ctx context.Context, root local.Root) []Problem {
 	status, _ := control.Client{Socket: root.Path(control.Socket)}.Peek(ctx) // updated may be off
-	all := append(aging.Warnings(root, time.Now()), finding.FromWarnings(status.Problems, "")...)
+	all := append(aging.Warnings(root, time.Now()), status.Findings...)
 	for _, f := range offlineFindings(root) {
 		if !slices.ContainsFunc(all, func(other finding.Finding) bool { return other.Topic() == f.Topic() }) {
 			all = append(all, f)

@@ -148,13 +148,10 @@ func (n Node) IsStopping() bool {
 // runsKVD relies on noded, which reports the topic "replica" while its own kvd is not ready.
 func (n Node) runsKVD() bool {
 	live := n.Health == Healthy || n.Health == Unhealthy
-	return live && !slices.ContainsFunc(judge.Node(n.Name, n.Status, nil), isAboutKVD)
+	return live && !slices.ContainsFunc(judge.Node(n.Name, n.Status), isAboutKVD)
 }
 
 func isAboutKVD(f finding.Finding) bool { return f.Kind == finding.Replica }
-
-// AddressTopic begins the problem of a node that a replica cannot connect to.
-const AddressTopic = "unreachable: "
 
 // HealthTopic is that of the problem which lists a node's failed checks.
 const HealthTopic = "failed health checks"

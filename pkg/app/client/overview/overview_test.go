@@ -12,6 +12,7 @@ import (
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 
 	"github.com/corebox-os/corebox/pkg/cluster/registry"
+	"github.com/corebox-os/corebox/pkg/model/finding"
 )
 
 // healthy returns three voters, of which the first leads, and a watcher.
@@ -19,7 +20,7 @@ func healthy() facts {
 	f := facts{quorum: true, leader: 1, orders: map[string]registry.DrainOrder{}, lastSeen: map[string]time.Time{}}
 	for i := range byte(4) {
 		n := registry.Node{Name: fmt.Sprint("n", i+1), Address: netip.AddrFrom4([4]byte{10, 0, 0, i + 1}), Replica: i < 3, Joined: time.Unix(1, 0)}
-		f.entries = append(f.entries, registry.Entry{Node: n, Status: &registry.Status{}})
+		f.entries = append(f.entries, registry.Entry{Node: n, Status: publishing()})
 		if n.Replica {
 			f.members = append(f.members, &pb.Member{ID: uint64(i + 1), Name: n.Name, PeerURLs: []string{"https://" + n.Address.String() + ":2380"}})
 		}
@@ -41,9 +42,9 @@ func TestCluster(t *testing.T) {
 		"healthy":   {func(*facts) {}, allWell},
 		"no quorum": {func(f *facts) { f.quorum = false }, "unknown unknown unknown unknown;  leads, 0 of 3"},
 		"down":      {func(f *facts) { f.entries[2].Status = nil }, "healthy healthy down healthy; n1 leads, 2 of 3"},
-		"its kvd is down": {func(f *facts) { f.entries[1].Status.Problems = []string{"replica: not ready"} },
+		"its kvd is down": {func(f *facts) { f.entries[1].Status = publishing(finding.New("replica", "not ready")) },
 			"healthy unhealthy healthy healthy; n1 leads, 2 of 3"},
-		"it was just demoted":                   {func(f *facts) { f.entries[3].Status.Problems = []string{"replica: not ready"} }, allWell},
+		"it was just demoted":                   {func(f *facts) { f.entries[3].Status = publishing(finding.New("replica", "not ready")) }, allWell},
 		"an alarm that no replica could report": {func(f *facts) { f.errors = []string{nospace} }, "unhealthy unhealthy unhealthy healthy; n1 leads, 3 of 3"},
 		"unreachable":                           {func(f *facts) { blame(f, 0, "10.0.0.2") }, "healthy unhealthy healthy healthy; n1 leads, 3 of 3"},
 		"unreachable at a former address":       {func(f *facts) { blame(f, 0, "10.0.0.9") }, allWell},

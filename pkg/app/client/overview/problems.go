@@ -44,14 +44,14 @@ func (c Cluster) Findings(groups []rollout.Status) (all []finding.Finding) {
 		remedy := finding.Remedy{Next: finding.OnNode("nodectl", "cluster")}
 		all = append(all, finding.Finding{Kind: finding.Store, Cause: "it has no quorum, so this list may be stale", Remedy: remedy})
 	}
-	services := judge.ServicesOf(groups...)
 	for _, n := range c.Nodes {
 		if n.Health == Down {
 			down := finding.Finding{Kind: finding.Down, Cause: "it is off, or cut off from the store"}
 			down.Node = n.Name
 			all = append(all, down)
 		}
-		all = append(all, judge.Node(n.Name, n.Status, services)...)
+		all = append(all, judge.Release(n.Entry)...)
+		all = append(all, judge.Node(n.Name, n.Status)...)
 	}
 	all = judge.WithExposuresOfGroups(judge.WithoutStoppedDomains(all, groups))
 	return slices.Concat(all, judge.Groups(groups, c.imageWarnings), judge.Sites(groups, c.proxyReports), judge.NotBack(groups, c.notBack), c.expiring, c.alertFindings())

@@ -7,18 +7,29 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/corebox-os/corebox/pkg/app/rollout"
-	"github.com/corebox-os/corebox/pkg/app/runs"
 	"github.com/corebox-os/corebox/pkg/cluster/authority"
 	"github.com/corebox-os/corebox/pkg/cluster/registry"
 	"github.com/corebox-os/corebox/pkg/model/finding"
 	"github.com/corebox-os/corebox/pkg/model/project"
 )
 
+func publishing(all ...finding.Finding) *registry.Status {
+	status := &registry.Status{Compose: project.OwnAbility, Findings: all}
+	for _, f := range all {
+		if f.Severity == finding.Problem {
+			status.Problems = append(status.Problems, f.Topic()+": "+f.Error())
+		}
+	}
+	return status
+}
+
 func TestOneListWithNextCommands(t *testing.T) {
-	aged := registry.Observations{Warnings: map[string]string{"old release": "run 'nodectl upgrade'"}}
+	aged := finding.Finding{Kind: "old release", Severity: finding.Warning, Remedy: finding.Advise("run %s", finding.Nodectl("upgrade"))}
+	backup := finding.New("backup shop/db", "try 'sudo rm x'")
+	backup.Application = "shop"
 	c := facts{quorum: true, entries: []registry.Entry{
-		{Node: registry.Node{Name: "a"}, Status: &registry.Status{Observations: aged}},
-		{Node: registry.Node{Name: "b"}, Status: &registry.Status{Problems: []string{"backup shop/db: try 'sudo rm x'", "new: trouble"}}},
+		{Node: registry.Node{Name: "a"}, Status: publishing(aged)},
+		{Node: registry.Node{Name: "b"}, Status: publishing(backup, finding.New("new", "trouble"))},
 		{Node: registry.Node{Name: "c"}},
 	}}.cluster()
 	require.Equal(t, Healthy, c.Nodes[0].Health)
@@ -52,53 +63,14 @@ func TestExpiringCredentials(t *testing.T) {
 	require.Equal(t, "credentials soon", problems[1].Topic())
 }
 
-func TestProblemsOfApplicationsAdviseAppctl(t *testing.T) {
-	status := &registry.Status{Problems: []string{
-		"workload shop-web-1: see 'nodectl logs --container shop-web-1'",
-		"workload shop-other-1: see 'nodectl logs --container shop-other-1'",
-		"backup shop/web: run 'nodectl group backup shop web'",
-	}}
-	c := facts{quorum: true, entries: []registry.Entry{{Node: registry.Node{Name: "a"}, Status: status}}}.cluster()
-	shop := rollout.Status{Name: "shop", Problem: "run 'nodectl group restore GROUP --to NODE'"}
-	shop.Target.Services = []project.Placement{{Name: "web"}}
-	var lines []string
-	for _, p := range c.Problems([]rollout.Status{shop}) {
-		lines = append(lines, p.Text+" => "+p.Next)
+func TestANodeThatIsTooOldIsAProblem(t *testing.T) {
+	node := func(name string, ability int) registry.Entry {
+		return registry.Entry{Node: registry.Node{Name: name}, Status: &registry.Status{Compose: ability}}
 	}
-	require.Equal(t, []string{
-		"see 'appctl logs -p shop web' => appctl logs -p shop web",
-		"see 'nodectl logs --container shop-other-1' => nodectl logs --container shop-other-1",
-		"run 'appctl backup -p shop web' => appctl status -p shop",
-		"run 'appctl restore -p shop --to NODE' => appctl status -p shop",
-	}, lines)
-}
-
-func TestNextCommandsWorkAsTyped(t *testing.T) {
-	for line, want := range map[string]string{
-		"service web: see 'nodectl services --local'":       "a: sudo nodectl services --local",
-		"store: see 'journalctl -u kvd'":                    "a: sudo journalctl -u kvd",
-		"failed: see 'sudo nodectl health'":                 "a: sudo nodectl health",
-		"store: run 'sudo nodectl demote NODE'":             "a: sudo journalctl -u kvd",
-		"store: run 'sudo nodectl remove b'":                "your workstation: nodectl remove b",
-		"workload x: see 'nodectl logs --unit x'":           "your workstation: nodectl logs --unit x",
-		"further jobs and backups: see 'appctl status'":     "your workstation: nodectl ps --all",
-		"https shop.test: the name does not resolve":        "your workstation: appctl https",
-		"notifications: run 'nodectl notify --webhook URL'": "your workstation: nodectl notify",
-	} {
-		entry := registry.Entry{Node: registry.Node{Name: "a"}, Status: &registry.Status{Problems: []string{line}}}
-		p := facts{quorum: true, entries: []registry.Entry{entry}}.cluster().Problems(nil)[0]
-		require.Equal(t, want, p.Where+": "+p.Next)
-	}
-	p := Cluster{}.Problems(nil)[0]
-	require.Equal(t, "a replica: sudo nodectl cluster", p.Where+": "+p.Next)
-}
-
-func TestAFailedBackupAdvisesAnother(t *testing.T) {
-	text := runs.Record{Failure: "try 'sudo rm x'"}.Problem("@daily", time.Now(), time.Now())
-	status := &registry.Status{Problems: []string{"backup shop/db: " + text, "job shop/db: " + text}}
-	problems := facts{quorum: true, entries: []registry.Entry{{Node: registry.Node{Name: "a"}, Status: status}}}.cluster().Problems(nil)
-	require.Equal(t, "appctl backup -p shop db", problems[0].Next)
-	require.Equal(t, "appctl status -p shop", problems[1].Next)
+	entries := []registry.Entry{node("a", project.OwnAbility), node("b", project.BaseAbility), node("c", project.BaseAbility-1)}
+	problems := facts{quorum: true, entries: entries}.cluster().Problems(nil)
+	require.Len(t, problems, 1)
+	require.Regexp(t, "^c: release: .*by way of 0.9.0.*git checkout", problems[0].String())
 }
 
 func TestWarningsAboutImagesNeedNoNode(t *testing.T) {
@@ -140,7 +112,7 @@ func TestAStoppedApplicationHasNoProblems(t *testing.T) {
 
 func TestANodeIsStartingUntilItHasLookedAtEverything(t *testing.T) {
 	with := func(name string, f finding.Finding) Node {
-		return Node{Entry: registry.Entry{Node: registry.Node{Name: name}, Status: &registry.Status{Findings: []finding.Finding{f}}}}
+		return Node{Entry: registry.Entry{Node: registry.Node{Name: name}, Status: publishing(f)}}
 	}
 	hides := []finding.Scope{{Kind: finding.Workload}}
 	c := Cluster{Nodes: []Node{

@@ -215,7 +215,7 @@ func (r Runner) WarnOfNodes(ctx context.Context, name string) {
 		if at < 0 || !slices.ContainsFunc(groups[at].Members, func(m rollout.Member) bool { return m.Node == n.Name }) {
 			continue
 		}
-		for _, f := range judge.GroupOnNode(name, n, groups) {
+		for _, f := range judge.GroupOnNode(name, n) {
 			warnings = append(warnings, n.Name+": "+f.Topic()+": "+f.Text(r.Status.Words))
 		}
 	}

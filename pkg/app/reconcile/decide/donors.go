@@ -53,7 +53,7 @@ func (p *donorPlanner) findReturning() {
 		case len(successors) > 0:
 			p.stops.awaitsStop(successors)
 		case p.isConverted(d):
-			p.report.notef(d.Service, "does not get its container %s back, because another image has written to its data; set a corrected revision with that image", d.Name)
+			p.report.notef(d.Service, "does not get its container %s back, because another image has written to its data; deploy a corrected revision with that image", d.Name)
 		default:
 			p.returning = append(p.returning, d)
 		}

@@ -27,6 +27,7 @@ import (
 	"github.com/corebox-os/corebox/pkg/base/clock"
 	"github.com/corebox-os/corebox/pkg/base/cron"
 	"github.com/corebox-os/corebox/pkg/base/redact"
+	"github.com/corebox-os/corebox/pkg/model/finding"
 	"github.com/corebox-os/corebox/pkg/model/layout"
 	"github.com/corebox-os/corebox/pkg/model/project"
 )
@@ -37,7 +38,7 @@ const (
 	autoUpdateInterval = 20 * time.Second
 	// lookupRetry replaces a longer schedule after catalog.LookupFailed.
 	lookupRetry   = time.Hour
-	notTriedAgain = "its tag has moved to an image that has failed or was rolled back, and is not tried again; this warning ends when the tag moves on, or with a deploy without auto-update"
+	notTriedAgain = "its tag has moved to an image that has failed or was rolled back, and " + finding.NotTriedAgain + "; this warning ends when the tag moves on, or with a deploy without auto-update"
 	// autoUpdateNote is followed by the names of the services.
 	autoUpdateNote = "new image for "
 	maxTried       = 64

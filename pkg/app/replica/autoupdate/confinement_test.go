@@ -38,7 +38,7 @@ func TestAnOpenCopyIsWarnedOfUntilItIsConfined(t *testing.T) {
 		require.NoError(t, u.round(t.Context(), time.Now()))
 		m, err := records.Load(t.Context(), store, false)
 		require.NoError(t, err)
-		return finding.FromWarnings(m.Warnings["staging"], "staging")
+		return finding.FromStoredWarnings(m.Warnings["staging"], "staging")
 	}
 	for range 2 { // the second round reads no definition
 		found := findingsAt(1, egress.NoMetadata)

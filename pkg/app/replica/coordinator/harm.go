@@ -11,11 +11,9 @@ import (
 	clientv3 "go.etcd.io/etcd/client/v3"
 
 	"github.com/corebox-os/corebox/pkg/app/rollout"
-	"github.com/corebox-os/corebox/pkg/app/store/judge"
 	"github.com/corebox-os/corebox/pkg/app/store/keys"
 	"github.com/corebox-os/corebox/pkg/app/store/records"
 	"github.com/corebox-os/corebox/pkg/app/store/stage"
-	"github.com/corebox-os/corebox/pkg/cluster/registry"
 	"github.com/corebox-os/corebox/pkg/model/finding"
 )
 
@@ -45,12 +43,6 @@ func (c *coordinator) updateBaselines(ctx context.Context) (areStored bool, err 
 	return true, nil
 }
 
-// findingsOf returns none for a node that is down.
-func (c *coordinator) findingsOf(node string, services []finding.Subject) []finding.Finding {
-	live := c.Live[node]
-	return judge.Node(node, &registry.Status{Compose: live.Compose, Problems: live.Problems, Findings: live.Findings}, services)
-}
-
 // broken ends each line of a baseline. That is the format of every release, without the causes, which would make the key of a large cluster too large.
 const broken = ": broken"
 
@@ -65,7 +57,7 @@ func (c *coordinator) nextBaseline(group string) records.Baseline {
 		if isRecorded && len(before) == 0 {
 			continue
 		}
-		now, isKnown := brokenOn(group, isConfig, c.findingsOf(node, nil))
+		now, isKnown := brokenOn(group, isConfig, c.Live[node].Findings)
 		switch {
 		case !isKnown:
 		case !isRecorded:
@@ -89,11 +81,8 @@ func brokenOn(group string, isConfig bool, findings []finding.Finding) (lines []
 	for _, f := range findings {
 		hidesChecks := isConfig && f.Conceals(finding.Scope{Kind: finding.HealthCheck})
 		isKnown = isKnown && !hidesChecks && !f.Conceals(finding.Scope{Kind: finding.Workload, Application: group})
-		if f.Service != "" { // the rollout may give its container another name
-			f.Name = f.Application + "/" + f.Service
-		}
 		if f.Kind == finding.Workload && !isConfig {
-			lines = append(lines, f.Topic()+broken)
+			lines = append(lines, baselineLine(f))
 		}
 	}
 	if isConfig {
@@ -158,7 +147,7 @@ func (c *coordinator) problemsSince(b records.Baseline, group string) (all []fin
 		if isProject(c.Rollouts[group]) {
 			continue
 		}
-		for _, f := range concerning(group, c.findingsOf(node, nil)) {
+		for _, f := range concerning(group, c.Live[node].Findings) {
 			mayBeOfTurn := c.Progress[node].Turn != nil && f.Application == ""
 			if !mayBeOfTurn && !slices.Contains(b[node], f.Topic()+broken) {
 				f.Node = node
@@ -169,21 +158,26 @@ func (c *coordinator) problemsSince(b records.Baseline, group string) (all []fin
 	return all
 }
 
+// ailmentsSince returns the services of a revision that do not work on a node, and that the baseline does not have as broken there.
 func (c *coordinator) ailmentsSince(b records.Baseline, group string, r rollout.Revision) (all []stage.Ailment) {
-	var services []finding.Subject
-	for i, details := range c.details[r.Digest][:min(len(r.Services), len(c.details[r.Digest]))] {
-		services = append(services, finding.Subject{Application: group, Service: r.Services[i].Name, Container: details.Container})
-	}
 	for _, node := range slices.Sorted(maps.Keys(b)) {
-		before, now := finding.FromEarlierNode(b[node], nil, services), c.findingsOf(node, services)
-		for _, s := range services {
-			isAboutIt := func(f finding.Finding) bool {
-				return f.Kind == finding.Workload && f.Application == group && f.Service == s.Service
-			}
-			if at := slices.IndexFunc(now, isAboutIt); at >= 0 && !slices.ContainsFunc(before, isAboutIt) {
-				all = append(all, stage.Ailment{Node: node, Service: s.Service, Problem: now[at].Error()})
+		now := c.Live[node].Findings
+		for _, s := range r.Services {
+			at := slices.IndexFunc(now, func(f finding.Finding) bool {
+				return f.Kind == finding.Workload && f.Application == group && f.Service == s.Name
+			})
+			if at >= 0 && !slices.Contains(b[node], baselineLine(now[at])) {
+				all = append(all, stage.Ailment{Node: node, Service: s.Name, Problem: now[at].Error()})
 			}
 		}
 	}
 	return all
+}
+
+// baselineLine names a workload by its service, because the rollout may give its container another name.
+func baselineLine(f finding.Finding) string {
+	if f.Service != "" {
+		f.Name = f.Application + "/" + f.Service
+	}
+	return f.Topic() + broken
 }

@@ -95,17 +95,6 @@ func (a *Application) add(severity finding.Severity, f finding.Finding) {
 	a.Findings = append(a.Findings, f)
 }
 
-// reportedBy returns what a node has told the store.
-func (f Facts) reportedBy(node string) []finding.Finding {
-	services := ServicesOf(f.Status)
-	for _, v := range f.Vitals[node] {
-		for _, container := range v.Containers {
-			services = append(services, finding.Subject{Application: f.Name, Service: v.Service, Container: container})
-		}
-	}
-	return Node(node, f.Nodes[node], services)
-}
-
 // isAboutInstance reports whether a node's finding says that a service does not work there.
 func isAboutInstance(f finding.Finding) bool {
 	return f.Service != "" && (f.Kind == finding.Workload || f.Kind == finding.Check)
@@ -114,12 +103,12 @@ func isAboutInstance(f finding.Finding) bool {
 func (a *Application) judgeMember(f Facts, m rollout.Member) {
 	about := finding.Finding{Kind: finding.Rollout, Subject: finding.Subject{Node: m.Node}}
 	if m.Standing == rollout.Failed {
-		a.add(finding.Problem, about.WithStoredText(fmt.Sprintf("%s cannot take revision %d: %s", m.Node, f.Goal().Number, m.Reason), a.Name))
+		a.add(finding.Problem, about.WithStoredText(fmt.Sprintf("%s cannot take revision %d: %s", m.Node, f.Goal().Number, m.Reason)))
 	}
 	if m.Kept != "" {
-		a.add(finding.Warning, about.WithStoredText(m.Node+": "+m.Kept, a.Name))
+		a.add(finding.Warning, about.WithStoredText(m.Node+": "+m.Kept))
 	}
-	for _, reported := range f.reportedBy(m.Node) { // backups, jobs, repairs and moves
+	for _, reported := range Node(m.Node, f.Nodes[m.Node]) { // backups, jobs, repairs and moves
 		isOurs := reported.Application == a.Name && !isAboutInstance(reported) && !isExposure(reported)
 		hidesOurs := reported.Kind == finding.Further && reported.Conceals(finding.Scope{Kind: finding.Backup, Application: a.Name})
 		if isOurs && reported.Kind == finding.Name {
@@ -152,7 +141,7 @@ func (a *Application) judgeRollout(f Facts) {
 		severity = finding.Problem
 	}
 	failure := finding.Finding{Kind: finding.Rollout, Subject: finding.Subject{Node: f.Failure.Node}}
-	failure = failure.WithStoredText(fmt.Sprintf("revision %d failed on %s: %s", f.Target.Number, f.Failure.Node, f.Failure.Reason), a.Name)
+	failure = failure.WithStoredText(fmt.Sprintf("revision %d failed on %s: %s", f.Target.Number, f.Failure.Node, f.Failure.Reason))
 	a.add(severity, failure)
 	if f.Phase == rollout.Reverted && len(a.Services) > 0 {
 		a.add(finding.Warning, finding.Finding{Kind: finding.Rollout, Remedy: AfterRevert(f.Status)})

@@ -11,41 +11,37 @@ import (
 	"strings"
 
 	"github.com/corebox-os/corebox/pkg/app/rollout"
+	"github.com/corebox-os/corebox/pkg/base/version"
 	"github.com/corebox-os/corebox/pkg/cluster/registry"
 	"github.com/corebox-os/corebox/pkg/model/finding"
 	"github.com/corebox-os/corebox/pkg/model/project"
 )
 
-// ServicesOf lists the services of some groups. Only a node of an earlier release needs them to be understood.
-func ServicesOf(groups ...rollout.Status) (all []finding.Subject) {
-	for _, g := range groups {
-		for _, s := range slices.Concat(g.Target.Services, g.Stable.Services) {
-			all = append(all, finding.Subject{Application: g.Name, Service: s.Name})
-		}
-	}
-	return all
-}
-
-// Node returns what a node reports, whatever its release, and nothing for a node that is down. services is the result of
-// ServicesOf.
-func Node(name string, status *registry.Status, services []finding.Subject) []finding.Finding {
+// Node returns what a node reports, and nothing for a node that is down.
+func Node(name string, status *registry.Status) []finding.Finding {
 	if status == nil {
 		return nil
 	}
 	all := slices.Clone(status.Findings)
-	if status.Compose < project.BaseAbility {
-		all = finding.FromEarlierNode(status.Problems, status.Warnings, services)
-	}
 	for i := range all {
 		all[i].Node = name
 	}
 	return all
 }
 
+// Release returns a problem if a node is up with a release that this one does not work with.
+func Release(node registry.Entry) []finding.Finding {
+	if node.Status == nil || node.Status.Compose >= project.BaseAbility {
+		return nil
+	}
+	remedy := finding.Remedy{Next: finding.Nodectl("nodes")}
+	return []finding.Finding{{Kind: "release", Subject: finding.Subject{Node: node.Name}, Cause: version.ErrTooOld.Error(), Remedy: remedy}}
+}
+
 // GroupOnNode returns the problems that a node reports about a group. A unit or a container of no application may
 // belong to any group that has a config, so it counts too.
-func GroupOnNode(group string, node registry.Entry, groups []rollout.Status) []finding.Finding {
-	return slices.DeleteFunc(Node(node.Name, node.Status, ServicesOf(groups...)), func(f finding.Finding) bool {
+func GroupOnNode(group string, node registry.Entry) []finding.Finding {
+	return slices.DeleteFunc(Node(node.Name, node.Status), func(f finding.Finding) bool {
 		mayBelong := f.Application == "" && (f.Kind == finding.Workload || f.Kind == finding.Check)
 		mayHide := f.Conceals(finding.Scope{Application: group})
 		if f.Kind == finding.Name { // the plan has named it, and another application may be its cause
@@ -58,8 +54,8 @@ func GroupOnNode(group string, node registry.Entry, groups []rollout.Status) []f
 // Return judges a node that is back from a reboot. It returns the problems that are new, and what says that the node has
 // yet to look at its containers.
 func Return(before, now registry.Entry) []finding.Finding {
-	old := Node(before.Name, before.Status, nil)
-	return slices.DeleteFunc(Node(now.Name, now.Status, nil), func(f finding.Finding) bool {
+	old := Node(before.Name, before.Status)
+	return slices.DeleteFunc(Node(now.Name, now.Status), func(f finding.Finding) bool {
 		if f.Severity == finding.Pending {
 			return !f.Conceals(finding.Scope{Kind: finding.Workload})
 		}
@@ -89,7 +85,7 @@ func Groups(groups []rollout.Status, imageWarnings map[string]map[string]string)
 		if tolerated := g.Budget > 0 && g.Phase == rollout.Done && len(g.With(rollout.Failed)) > 0; tolerated || g.OnPause {
 			own = append(own, finding.Finding{Kind: finding.Rollout, Severity: finding.Warning, Cause: g.Summary()})
 		}
-		for _, f := range append(own, finding.FromWarnings(imageWarnings[g.Name], applicationOf(g))...) {
+		for _, f := range append(own, finding.FromStoredWarnings(imageWarnings[g.Name], applicationOf(g))...) {
 			f.Application = g.Name
 			f.Remedy.Next = command(g, "status", "status")
 			all = append(all, f)
@@ -142,7 +138,7 @@ func command(g rollout.Status, verb, groupVerb string, args ...string) finding.C
 }
 
 func placement(g rollout.Status) finding.Finding {
-	return finding.Finding{Kind: finding.Placement}.WithStoredText(g.Problem, applicationOf(g))
+	return finding.Finding{Kind: finding.Placement, Subject: finding.Subject{Application: applicationOf(g)}}.WithStoredText(g.Problem)
 }
 
 // halt says what an auto-update has tried, because nobody has watched it.

@@ -80,7 +80,7 @@ func (a *Application) judgeCertificate(f Facts, route project.Route, node string
 
 	var problem finding.Finding
 	place := finding.Appctl("https", "", "--node", "NODE")
-	reported := f.reportedBy(node)
+	reported := Node(node, f.Nodes[node])
 	at := slices.IndexFunc(reported, func(r finding.Finding) bool {
 		return (r.Domain == host || r.Domain == route.Host) && r.Error() == stored.Problem
 	})

@@ -38,7 +38,7 @@ func WithExposuresOfGroups(all []finding.Finding) (merged []finding.Finding) {
 func (a *Application) judgeExposures(f Facts) {
 	var reported []finding.Finding
 	for _, m := range f.Members {
-		reported = append(reported, f.reportedBy(m.Node)...)
+		reported = append(reported, Node(m.Node, f.Nodes[m.Node])...)
 	}
 	reported = slices.DeleteFunc(reported, func(r finding.Finding) bool { return !isExposure(r) || r.Application != a.Name })
 	a.Findings = append(a.Findings, WithExposuresOfGroups(reported)...)

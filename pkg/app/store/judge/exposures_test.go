@@ -22,7 +22,7 @@ func TestAnOpenPortIsAProblemOfItsApplicationThatHoldsNothingUp(t *testing.T) {
 		}
 		return lines
 	}
-	require.Equal(t, want, lines(WithExposuresOfGroups(slices.Concat(Node("n1", f.Nodes["n1"], nil), Node("n2", f.Nodes["n1"], nil)))))
+	require.Equal(t, want, lines(WithExposuresOfGroups(slices.Concat(Node("n1", f.Nodes["n1"]), Node("n2", f.Nodes["n1"])))))
 
 	a := f.Judge()
 	require.Equal(t, want, lines(a.Findings))
@@ -31,5 +31,5 @@ func TestAnOpenPortIsAProblemOfItsApplicationThatHoldsNothingUp(t *testing.T) {
 	require.Empty(t, failures)
 	node := registry.Entry{Status: f.Nodes["n1"]}
 	require.Empty(t, Return(registry.Entry{}, node))
-	require.Empty(t, GroupOnNode("shop", node, nil))
+	require.Empty(t, GroupOnNode("shop", node))
 }

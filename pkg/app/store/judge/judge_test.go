@@ -25,13 +25,6 @@ func shop(t *testing.T) Facts {
 	return f
 }
 
-// earlier makes n1 a node of release 0.6.0 with a problem.
-func earlier(problem string) func(*Facts) {
-	return func(f *Facts) {
-		f.Nodes["n1"] = &registry.Status{Compose: project.BaseAbility - 1, Problems: []string{problem}}
-	}
-}
-
 func publishes(all ...finding.Finding) func(*Facts) {
 	return func(f *Facts) { f.Nodes["n1"].Findings = all }
 }
@@ -77,13 +70,6 @@ func TestOnlyWhatWorksIsRunning(t *testing.T) {
 		"its backup fails":                 {publishes(about(finding.Backup, "shop", "web", "shop/web")), Running},
 		"it is cut from the list":          {publishes(hides("shop")), Unknown},
 		"another is cut from the list":     {publishes(hides("blog")), Running},
-		"0.6.0: another application fails": {earlier("workload shop-web-x-db-1: it is unhealthy"), Running},
-		"0.6.0: a backup fails":            {earlier("backup shop/web: the last run has failed"), Running},
-		"0.6.0: a container is missing":    {earlier("workload shop/web: it has no container"), Failing},
-		"0.6.0: a port is closed":          {earlier("service shop-web (shop-web-1:80): refused"), Failing},
-		"0.6.0: a named container fails":   {earlier("workload front: it is unhealthy"), Unknown},
-		"0.6.0: the engine is down":        {earlier("workloads: boxd is not running"), Unknown},
-		"0.6.0: between two crashes":       {both(runs, earlier("workload front: it keeps restarting")), Failing},
 		"no quorum":                        {noQuorum, Unknown},
 		"no quorum, and its node responds": {both(runs, noQuorum), Unknown},
 		"no response":                      {func(f *Facts) { f.Silent = []string{"n1"} }, Unknown},
@@ -175,20 +161,19 @@ func TestVerdict(t *testing.T) {
 }
 
 func TestWhichFindingsConcernAGroup(t *testing.T) {
-	groups := []rollout.Status{shop(t).Status, shop(t).Status}
-	groups[1].Name = "shop-web"
-	concerns := func(status registry.Status) bool {
-		return len(GroupOnNode("shop", registry.Entry{Status: &status}, groups)) > 0
-	}
-	for topic, want := range map[string]bool{
-		"workload shop-web-1": true, "workload shop/web": true, "service web (shop-web-1:80)": true, "backup shop/web": true, "workload named": true, "workloads": true,
-		"workload shop-web-web-1": false, "workload shop-web/web": false, "service web (shop-web-web-1:80)": false, "backup shop-web/web": false, "clock": false,
+	for name, c := range map[string]struct {
+		finding.Finding
+		want bool
+	}{
+		"its service":                   {about(finding.Workload, "shop", "web", "named"), true},
+		"its backup":                    {about(finding.Backup, "shop", "web", "shop/web"), true},
+		"a container of no application": {about(finding.Workload, "", "", "named"), true},
+		"a list that is cut":            {hides(""), true},
+		"a service of another":          {about(finding.Workload, "shop-web", "web", "named"), false},
+		"the clock":                     {finding.Finding{Kind: "clock"}, false},
 	} {
-		require.Equal(t, want, concerns(registry.Status{Problems: []string{topic + ": it is broken"}}), topic)
-	}
-	for application, want := range map[string]bool{"shop": true, "shop-web": false} {
-		status := registry.Status{Compose: project.BaseAbility, Findings: []finding.Finding{about(finding.Workload, application, "web", "named")}}
-		require.Equal(t, want, concerns(status), application)
+		node := registry.Entry{Status: &registry.Status{Findings: []finding.Finding{c.Finding}}}
+		require.Equal(t, c.want, len(GroupOnNode("shop", node)) > 0, name)
 	}
 }
 
@@ -199,7 +184,7 @@ func TestARebootHasToBringNoNewProblem(t *testing.T) {
 	old, fresh := about(finding.Workload, "shop", "web", "front"), about(finding.Workload, "shop", "db", "back")
 	notYet := hides("")
 	notYet.Severity, notYet.Node, fresh.Node = finding.Pending, "n1", "n1"
-	before := registry.Entry{Node: node().Node, Status: &registry.Status{Problems: []string{"workload front: it has exited"}}}
+	before := node(old)
 	require.Empty(t, Return(before, node(old, finding.Finding{Kind: finding.Disk, Severity: finding.Warning})))
 	require.Equal(t, []finding.Finding{fresh}, Return(before, node(old, fresh)))
 	require.Equal(t, []finding.Finding{notYet}, Return(before, node(notYet)))

@@ -97,15 +97,15 @@ func (f Facts) instance(s Service, node string) (Instance, finding.Finding) {
 }
 
 // reportedOf finds a service among a node's findings. isInDoubt says that it is not there, but may have a problem all
-// the same: the node has not looked, or has cut its list, or reports a name that does not tell its service.
+// the same: the node has not looked, or has cut its list.
 func (f Facts) reportedOf(service, node string) (_ finding.Finding, isInDoubt bool) {
-	for _, r := range f.reportedBy(node) {
+	for _, r := range Node(node, f.Nodes[node]) {
 		if isAboutInstance(r) && r.Application == f.Name && r.Service == service {
 			return r, false
 		}
 		isHidden := r.Conceals(finding.Scope{Kind: finding.Workload, Application: f.Name}) || r.Conceals(finding.Scope{Kind: finding.Check, Application: f.Name})
 		isAboutItsLock := r.Kind == finding.Lock && r.Name == f.Goal().Locks[service]
-		isInDoubt = isInDoubt || isHidden || isAboutItsLock || r.IsAmbiguous
+		isInDoubt = isInDoubt || isHidden || isAboutItsLock
 	}
 	return finding.Finding{}, isInDoubt
 }

@@ -60,7 +60,6 @@ type Cache struct {
 // Abilities is the part of a registry.Status that groups depend on.
 type Abilities struct {
 	Compose  int               `json:"compose"`
-	Problems []string          `json:"problems"`
 	Findings []finding.Finding `json:"findings"`
 	Tunnel   tunnel.Report     `json:"tunnel"`
 

@@ -23,8 +23,8 @@ type Details struct {
 	Data         []string // where it keeps data
 	Lock         string   // the name, if it has standbys
 	Image        string   // its repository
-	// Content is the digest of its image, and Container its container_name.
-	Content, Container string
+	// Content is the digest of its image.
+	Content string
 	// Mode has what else makes a node start the same definition anew: its consents, and how its name resolves.
 	Mode string
 	// IsSkipped says that it is a migration which does not run for this revision.

@@ -9,6 +9,9 @@ import (
 	"github.com/theupdateframework/go-tuf/v2/metadata"
 )
 
+// ErrExpired is in the error about metadata that has expired. That does not pass by itself.
+var ErrExpired = errors.New("expired")
+
 // Explain says what go-tuf's rejection of a file means to an operator.
 func Explain(name string, err error) error {
 	switch {
@@ -19,7 +22,7 @@ func Explain(name string, err error) error {
 	case errors.Is(err, &metadata.ErrLengthOrHashMismatch{}):
 		return fmt.Errorf("%s does not match its signed hash: it is corrupt, or comes from another state of the repository", name)
 	case errors.Is(err, &metadata.ErrExpiredMetadata{}):
-		return fmt.Errorf("%s has expired: the publisher must renew it, or the clock is wrong", name)
+		return fmt.Errorf("%s has %w: the publisher must renew it, or the clock is wrong", name, ErrExpired)
 	}
 	return fmt.Errorf("%s is not valid TUF metadata: %.200q", name, err)
 }
@@ -42,7 +45,7 @@ func checkTime(role string, now, signed, expires time.Time) error {
 	case now.Add(clockSkew).Before(signed):
 		return fmt.Errorf("the clock says %s, but the %s metadata was signed on %s: set the clock", format(now), role, format(signed))
 	case now.After(expires):
-		return fmt.Errorf("the %s metadata expired on %s and the clock says %s: the publisher must renew it with 'updatectl release refresh', or the clock is wrong", role, format(expires), format(now))
+		return fmt.Errorf("the %s metadata %w on %s and the clock says %s: the publisher must renew it with 'updatectl release refresh', or the clock is wrong", role, ErrExpired, format(expires), format(now))
 	}
 	return nil
 }
