@@ -23,9 +23,7 @@ func (n *Node) adoptArch() error {
 	if !ok {
 		return errors.New("its kernel is for an unknown architecture")
 	}
-	if a != arch.AMD64 { // 0.2.0 can then still read the record
-		n.record.Arch = a
-	}
+	n.record.Arch = a
 	return nil
 }
 

@@ -143,7 +143,7 @@ func (n *CNI) Unplug(id, namespace string) error {
 	if config, err := os.ReadFile(begun(namespace)); err == nil && len(attachments) == 0 {
 		attachments = []*libcni.NetworkAttachment{{Config: config, IfName: device}}
 	}
-	if err := nameNamespace(id, namespace); err != nil { // an earlier release may have attached it
+	if err := nameNamespace(id, namespace); err != nil { // an interrupted Plug may not have named it
 		return err
 	}
 	ctx, cancel := context.WithTimeout(context.Background(), pluginTime)

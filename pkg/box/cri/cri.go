@@ -47,7 +47,6 @@ func (s *Server) Serve(ctx context.Context, l net.Listener) (err error) {
 	if s.streams, err = stream.New(ctx); err != nil {
 		return fmt.Errorf("cannot listen for streaming requests: %w", err)
 	}
-	s.nameNamespaces()
 	server := grpc.NewServer(grpc.UnaryInterceptor(s.around), grpc.StreamInterceptor(s.aroundStream), grpc.MaxRecvMsgSize(maxRequest))
 	runtime.RegisterRuntimeServiceServer(server, s)
 	runtime.RegisterImageServiceServer(server, s)

@@ -62,16 +62,3 @@ func unnameNamespace(id string) error {
 	}
 	return nil
 }
-
-// nameNamespaces catches up for the running pods that an engine of release 0.4.0 or earlier has attached.
-func (s *Server) nameNamespaces() {
-	for _, p := range s.pods() {
-		namespace := s.Engine.Sandbox(&p.Record)
-		if !p.More.Outside || namespace == "" {
-			continue
-		}
-		if err := nameNamespace(p.ID, namespace); err != nil {
-			s.Log.WithError(err).WithField("pod", p.ID).Warn("network add-ons will not find the pod's namespace")
-		}
-	}
-}

@@ -1,9 +1,7 @@
 package cri
 
 import (
-	"context"
 	"log"
-	"net"
 	"os"
 	"path/filepath"
 	"strconv"
@@ -103,30 +101,5 @@ func TestAddonsFindThePodsNamespace(t *testing.T) {
 	refused.Metadata.Name = "refused"
 	_, err = s.RunPodSandbox(t.Context(), &runtime.RunPodSandboxRequest{Config: refused})
 	require.ErrorContains(t, err, "cannot attach")
-	requireNoNames(t)
-}
-
-func TestPodsOfAnEarlierEngineGetTheirNames(t *testing.T) {
-	s, restart, plugin := witnessed(t)
-	running, ending := startPod(t, s, "running"), startPod(t, s, "ending")
-	for _, p := range []*pod{running, ending} { // release 0.4.0 left all else the same
-		require.NoError(t, unnameNamespace(p.ID))
-	}
-	restart()
-	inode := inodeOf(t, ending.ownNamespace())
-	stopPod(t, s, ending)
-	calls, err := os.ReadFile(plugin + ".calls")
-	require.NoError(t, err)
-	require.Contains(t, string(calls), "DEL "+namedNamespace(ending.ID)+" "+inode)
-
-	ended, cancel := context.WithCancel(t.Context())
-	cancel()
-	for range 2 {
-		listener, err := net.Listen("unix", filepath.Join(t.TempDir(), "s"))
-		require.NoError(t, err)
-		require.NoError(t, s.Serve(ended, listener))
-		require.Equal(t, inodeOf(t, running.ownNamespace()), inodeOf(t, namedNamespace(running.ID)))
-	}
-	stopPod(t, s, running)
 	requireNoNames(t)
 }

@@ -228,7 +228,6 @@ func (e *Engine) load() error {
 	}
 	_ = e.db.Update(e.renewNeeds) // the engine starts on a full disk too
 	e.recallStops()
-	e.leftovers.note("the data root", e.moveDockerdNames())
 	e.reviewOldBinds()
 	stuck := e.heal()
 	e.Images.Collect(e.usedImages)

@@ -160,9 +160,6 @@ func (e *Engine) Close() error {
 			e.config.Log.WithError(err).Error("a container that was stopped may start again")
 		}
 	}
-	if err := e.moveDockerdNames(); err != nil {
-		e.config.Log.WithError(err).Warn("an earlier release may refuse the data root")
-	}
 	if e.Networks != nil {
 		e.Networks.Close()
 	}

@@ -1,15 +1,12 @@
 package engine
 
 import (
-	"context"
 	"errors"
-	"fmt"
 	"io/fs"
 	"os"
 	"path/filepath"
 	"slices"
 	"strings"
-	"sync"
 
 	"github.com/moby/moby/api/types/mount"
 
@@ -24,7 +21,7 @@ import (
 // standInDir, in the data root, has the sources of bind mounts that cannot be where they were requested.
 const standInDir = "binds"
 
-// dockerdNames make releases up to 0.5.0 take a data root for dockerd's, and refuse it.
+// dockerdNames would make a data root look like dockerd's.
 var dockerdNames = []string{"overlay2", "engine-id"}
 
 // managedDirs are those in which the engine creates and deletes files without asking.
@@ -62,48 +59,6 @@ func (e *Engine) standIn(source string, starting bool) string {
 		return filepath.Join(e.config.Root, standInDir, filepath.Join(names...))
 	}
 	return source
-}
-
-// moveDockerdNames moves the directories that an earlier release or a container has made under
-// those names, so that the node can fall back.
-func (e *Engine) moveDockerdNames() error {
-	root := e.config.Root
-	if id, err := os.Lstat(filepath.Join(root, "engine-id")); err == nil && !id.IsDir() {
-		return fmt.Errorf("dockerd has used %s too", root)
-	}
-	for _, name := range dockerdNames {
-		from, to := filepath.Join(root, name), filepath.Join(root, standInDir, name)
-		if _, err := os.Lstat(from); err != nil {
-			continue
-		}
-		if _, err := os.Lstat(to); err == nil {
-			to += "." + NewID()[:12]
-		}
-		if err := os.MkdirAll(filepath.Dir(to), 0o755); err != nil {
-			return err
-		}
-		if err := os.Rename(from, to); err != nil {
-			return err
-		}
-	}
-	return nil
-}
-
-// reviewOldBinds reviews the containers of earlier releases. Their paths may be on a file server
-// that hangs, so after a while the engine starts without waiting for the rest.
-func (e *Engine) reviewOldBinds() {
-	var reviews sync.WaitGroup
-	for _, c := range e.List() {
-		if !c.Record().BindsReviewed {
-			reviews.Go(func() { e.reviewBinds(c, false) }) // not a task: Close must not wait for one that is stuck
-		}
-	}
-	ctx, cancel := context.WithTimeout(e.ctx, healTime)
-	go func() {
-		reviews.Wait()
-		cancel()
-	}()
-	<-ctx.Done()
 }
 
 // reviewBinds gives a container's bind mounts their stand-ins, and makes it a user of the volumes

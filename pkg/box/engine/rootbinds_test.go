@@ -31,7 +31,7 @@ func (d *daemon) pruneVolumes() []string {
 	return report.VolumesDeleted
 }
 
-func TestBindMountsLeaveADataRootThatEarlierReleasesAccept(t *testing.T) {
+func TestBindMountsKeepTheDataRootTidy(t *testing.T) {
 	d := newDaemon(t, enginetest.Config(t))
 	root := linkTo(t, d.Root())
 	for _, path := range []string{"/engine-id", "/images/layers/own", "/volumes/db/volume.json"} {
@@ -41,7 +41,7 @@ func TestBindMountsLeaveADataRootThatEarlierReleasesAccept(t *testing.T) {
 	c := d.runWith("test -e /x/kept && echo again; touch /x/kept", root+"/overlay2:/x")
 	require.NoDirExists(t, root+"/overlay2")
 
-	// As 0.5.0 has left it.
+	// A record from before the stand-ins keeps the directory that it has.
 	require.NoError(t, d.Change(c, func(r *engine.Record) {
 		r.Mounts, r.BindsReviewed = slices.Clone(r.Mounts), false
 		r.Mounts[0].Source = root + "/overlay2"
@@ -50,10 +50,8 @@ func TestBindMountsLeaveADataRootThatEarlierReleasesAccept(t *testing.T) {
 	require.NoError(t, os.Rename(root+"/binds/overlay2", root+"/overlay2"))
 	d.start()
 	c = d.named(c.Record().ID)
-	require.Equal(t, d.Root()+"/binds/overlay2", c.Record().Mounts[0].Source)
 	output, _ := follow(t, d.Engine, c)
 	require.Equal(t, "again\n", output)
-	require.NoDirExists(t, root+"/overlay2")
 }
 
 func TestABindMountUsesItsVolume(t *testing.T) {

@@ -161,8 +161,6 @@ func post(ctx context.Context, config *tls.Config, url string, body []byte) ([]b
 		return nil, errWaiting
 	case http.StatusForbidden:
 		return nil, refusal(text)
-	case http.StatusNotFound:
-		return nil, errors.New("its release is too old for this; update it")
 	}
 	return nil, errors.New(text)
 }

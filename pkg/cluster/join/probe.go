@@ -11,6 +11,7 @@ import (
 	"syscall"
 	"time"
 
+	"github.com/corebox-os/corebox/pkg/base/version"
 	"github.com/corebox-os/corebox/pkg/cluster/authority"
 	"github.com/corebox-os/corebox/pkg/cluster/enroll"
 	"github.com/corebox-os/corebox/pkg/cluster/reach"
@@ -58,8 +59,11 @@ func (h Host) probe(ctx context.Context, c candidate) error {
 		return err
 	}
 	preview, err := c.ask(ctx, c.peers...)
-	if err != nil || preview.Probed == nil { // up to release 0.5.0, a replica admits the node instead
+	if err != nil {
 		return err
+	}
+	if preview.Probed == nil {
+		return denied(fmt.Errorf("cannot join through that replica: %w", version.ErrTooOld))
 	}
 	if err := c.checkWayBack("the cluster", *preview.Probed); err != nil {
 		return denied(err)

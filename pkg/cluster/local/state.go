@@ -23,7 +23,7 @@ type State struct {
 	// Interface is where the address is looked for when there is no Subnet.
 	Interface string `json:"interface,omitempty"`
 	Token     string `json:"token,omitempty"` // the ID of the token that it joined with
-	// IsTunnelStrict says that the node has joined with a release after 0.8.0; see tunnel.Report.IsStrict.
+	// IsTunnelStrict is set at the join; see tunnel.Report.IsStrict.
 	IsTunnelStrict bool `json:"tunnelStrict,omitempty"`
 	// Addresses tells the node's own address from floating ones.
 	Addresses AddressHistory `json:"addresses,omitzero"`

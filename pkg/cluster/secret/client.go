@@ -93,8 +93,6 @@ func (c Client) post(ctx context.Context, replica string, names []string) ([]Sec
 	switch {
 	case err != nil:
 		return nil, err
-	case response.StatusCode == http.StatusNotFound:
-		return nil, errors.New("its release has no secrets; update it")
 	case response.StatusCode != http.StatusOK:
 		return nil, fmt.Errorf("%.200s", bytes.TrimSpace(body))
 	}

@@ -163,9 +163,7 @@ func TestWhatAStoreMustNotForget(t *testing.T) {
 		"a revocation for ever":           {plain, forEver, true, true},
 		"a running revocation":            {plain, running, true, true},
 		"an ended revocation":             {plain, ended, true, true},
-		"0.2.0, a revocation for ever":    {unsealed(plain), forEver, true, true},
-		"0.2.0, a running revocation":     {unsealed(plain), running, true, true},
-		"0.2.0, an ended revocation":      {unsealed(plain), ended, true, false},
+		"a store without a seal":          {unsealed(plain), ended, true, true},
 		"a revocation without a seal":     {plain, unsealed(forEver), true, false},
 	} {
 		lacks, forgets := Lacks(test.stored, test.known, now), Forgets(test.stored, test.known, now)

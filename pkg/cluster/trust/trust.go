@@ -35,7 +35,7 @@ func Signer(t registry.Trust) string {
 	return names[0]
 }
 
-// Seal signs t with its signer. It adds the signer's untrusted predecessors to Retired, since 0.2.0 kept no list.
+// Seal signs t with its signer. It adds the signer's untrusted predecessors to Retired, which a stored trust may lack.
 func Seal(t registry.Trust, signer *pki.CA) (registry.Trust, error) {
 	trusted := Trusted(t)
 	var predecessors []string
@@ -109,9 +109,7 @@ func Forgets(stored, known registry.Trust, now time.Time) bool {
 	if goesBack(stored, known) {
 		return true
 	}
-	keepsHistory := stored.Seal != nil // release 0.2.0 does not, and cannot be told
-	lostHistory := keepsHistory && missesHistory(stored, known)
-	misses := lostHistory || missesRevocation(stored, known, now)
+	misses := missesHistory(stored, known) || missesRevocation(stored, known, now)
 	return misses && Vouches(stored, known)
 }
 
@@ -131,7 +129,7 @@ func missesRevocation(stored, known registry.Trust, now time.Time) bool {
 	return false
 }
 
-// missesHistory looks at what release 0.2.0 drops: seat changes, and revocations that have ended.
+// missesHistory looks at seat changes, and at revocations, also those that have ended.
 // It needs no clock, so a node and a replica always agree.
 func missesHistory(stored, known registry.Trust) bool {
 	oldest := oldestKept(stored.Revoked)

@@ -56,10 +56,6 @@ func TestOnlyASealedTrustMustKeepItsHistory(t *testing.T) {
 		if !Forgets(stored, seal(known), now) {
 			t.Errorf("a node gives up %s", name)
 		}
-		stored.Seal = nil
-		if Forgets(stored, seal(known), now) {
-			t.Errorf("a node waits for 0.2.0 to learn of %s", name)
-		}
 	}
 }
 

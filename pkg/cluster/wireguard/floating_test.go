@@ -48,19 +48,6 @@ func TestAFloatingAddressMovesInTheTunnel(t *testing.T) {
 	})
 }
 
-func TestAFloatingAddressWorksWithAnEarlierRelease(t *testing.T) {
-	l := newLab(t)
-	l.a.isEarlier = true
-	for _, ends := range [][2]*node{{l.a, l.b}, {l.b, l.a}} {
-		addresses := l.float(ends[1])
-		l.seal()
-		for _, floating := range addresses {
-			require.True(t, l.crossesInClear(ends[0].container, floating, 8080))
-			require.True(t, l.crossesInClear(ends[0].Host, floating, 5432))
-		}
-	}
-}
-
 func TestAFloatingAddressHasTheInterfaceOfItsSubnet(t *testing.T) {
 	l := newLab(t)
 	l.floating = map[netip.Addr]string{netip.MustParseAddr("10.77.1.100"): "a", netip.MustParseAddr("10.77.2.100"): "b"}

@@ -50,7 +50,6 @@ type node struct {
 	v4, v6    netip.Addr
 	last      Result
 	isStrict  bool
-	isEarlier bool // it runs release 0.8.0
 }
 
 func newLab(t *testing.T) *lab { return newLabIn(t, "fd77") }
@@ -141,16 +140,13 @@ func (l *lab) serve(host *testbed.Host, port int) {
 
 // round does on a node what noded does, with what both have reported.
 func (l *lab) round(n *node) error {
-	view := tunnel.View{Self: n.name, IsStrict: n.isStrict}
-	if !n.isEarlier {
-		view.Floating = l.floating
-	}
+	view := tunnel.View{Self: n.name, IsStrict: n.isStrict, Floating: l.floating}
 	for _, m := range []*node{l.a, l.b} {
 		member := tunnel.Member{Name: m.name, Address: m.v4, SecondAddress: m.v6}
 		if l.isIPv6 {
 			member.Address, member.SecondAddress = m.v6, m.v4
 		}
-		member.Report = &tunnel.Report{Phase: tunnel.Running, Key: m.last.Key, Port: m.last.Config.Port, IsStrict: m.isStrict, FollowsFloating: !m.isEarlier}
+		member.Report = &tunnel.Report{Phase: tunnel.Running, Key: m.last.Key, Port: m.last.Config.Port, IsStrict: m.isStrict}
 		view.Members = append(view.Members, member)
 	}
 	return n.Do(func() (err error) {

@@ -21,8 +21,6 @@ const AnnounceHint = "to allow one boot with any firmware keys, run 'sudo nodect
 // A Boot is what the firmware would start.
 type Boot struct {
 	Loader, Kernel *io.SectionReader
-	// Exact says that the release is older than announcements, and needs a seal for its PCR 7.
-	Exact bool
 }
 
 // A Node is a Host with the seals of its STATE.
@@ -75,7 +73,7 @@ func (n Node) Check(b, running Boot) error {
 		losesSecureBoot := s.Policy.Arguments != nil && len(n.keys["PK"]) == 0
 		return s.Until > n.Clock && !losesSecureBoot
 	}
-	if !b.Exact && slices.ContainsFunc(seals, announced) {
+	if slices.ContainsFunc(seals, announced) {
 		return nil
 	}
 	authorities := n.authorities(b)

@@ -169,8 +169,7 @@ func TestCheck(t *testing.T) {
 	r := newRotation(t)
 	r.machine = r.with("db", r.transition.Value())
 	old, next := signedBoot(t, r.old), signedBoot(t, r.next)
-	mixed, exact := Boot{Loader: old.Loader, Kernel: next.Kernel}, next
-	exact.Exact = true
+	mixed := Boot{Loader: old.Loader, Kernel: next.Kernel}
 	sealedTo := func(authorities ...[]byte) tpm.Sealed {
 		_, pcr := r.boot(authorities...)
 		return tpm.Sealed{Policy: tpm.Policy{SecureBoot: pcr}}
@@ -191,18 +190,17 @@ func TestCheck(t *testing.T) {
 		change func(fstest.MapFS)
 		want   string
 	}{
-		"the same signer":           {seal: present, boot: old},
-		"a new signer":              {seal: present, boot: mixed, want: "not sealed to the PCR 7"},
-		"a new signer, sealed":      {seal: sealedTo(r.a, r.b), boot: mixed},
-		"a new bootloader":          {seal: sealedTo(r.a, r.b), boot: next, want: "not sealed to the PCR 7"},
-		"another policy key":        {seal: otherKey, boot: old, want: "--add-policy-key"},
-		"a new dbx":                 {seal: present, boot: old, change: newDBX, want: "expect-firmware-change"},
-		"announced":                 {seal: tpm.Sealed{Until: 101}, boot: next, change: newDBX},
-		"announced long ago":        {seal: tpm.Sealed{Until: 100}, boot: next, want: "not sealed"},
-		"announced, an old release": {seal: tpm.Sealed{Until: 101}, boot: exact, want: "not sealed"},
-		"no log, the same signer":   {seal: present, boot: old, change: noLog},
-		"no log, a new dbx":         {seal: present, boot: old, change: noLogNewDBX, want: "cannot predict"},
-		"no log, a new signer":      {seal: present, boot: mixed, change: noLog, want: "cannot predict"},
+		"the same signer":         {seal: present, boot: old},
+		"a new signer":            {seal: present, boot: mixed, want: "not sealed to the PCR 7"},
+		"a new signer, sealed":    {seal: sealedTo(r.a, r.b), boot: mixed},
+		"a new bootloader":        {seal: sealedTo(r.a, r.b), boot: next, want: "not sealed to the PCR 7"},
+		"another policy key":      {seal: otherKey, boot: old, want: "--add-policy-key"},
+		"a new dbx":               {seal: present, boot: old, change: newDBX, want: "expect-firmware-change"},
+		"announced":               {seal: tpm.Sealed{Until: 101}, boot: next, change: newDBX},
+		"announced long ago":      {seal: tpm.Sealed{Until: 100}, boot: next, want: "not sealed"},
+		"no log, the same signer": {seal: present, boot: old, change: noLog},
+		"no log, a new dbx":       {seal: present, boot: old, change: noLogNewDBX, want: "cannot predict"},
+		"no log, a new signer":    {seal: present, boot: mixed, change: noLog, want: "cannot predict"},
 	} {
 		sys, pcr := r.boot(r.a, r.a)
 		if c.change != nil {

@@ -54,7 +54,7 @@ func (s *Server) borrow(v *mvcc.Version) ([]byte, error) {
 	if len(silent) == 0 {
 		return nil, mvcc.ErrLost
 	}
-	err := fmt.Errorf("it may be intact on member %s, which is down, behind or of an earlier release", strings.Join(silent, " or "))
+	err := fmt.Errorf("it may be intact on member %s, which is down or behind", strings.Join(silent, " or "))
 	if s.isNeeded.Load() { // otherwise the client is to try again, or elsewhere
 		return nil, fmt.Errorf("%w: %w", mvcc.ErrOutOfReach, err)
 	}

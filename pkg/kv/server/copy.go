@@ -37,7 +37,7 @@ type copyOffer struct {
 	Error string `json:"error,omitempty"`
 }
 
-var errNoCopies = errors.New("it runs an earlier release")
+var errNoCopies = errors.New("it serves no copies")
 
 func (s *Server) sendCopy(w http.ResponseWriter, r *http.Request) {
 	var request copyRequest

@@ -130,28 +130,6 @@ func (s *Server) writePart(d *download, offset int64, part []byte) error {
 	return err
 }
 
-// badSnapshots are those of one leader that were damaged. Release 0.4.0 and older would send the same
-// file again at once.
-type badSnapshots struct {
-	term  uint64
-	retry backoff
-}
-
-func (b *badSnapshots) note(term uint64, unit time.Duration) {
-	if b.term != term {
-		*b = badSnapshots{term: term}
-	}
-	b.retry.note(time.Now(), time.Now(), unit)
-}
-
-// check refuses with the code after which those releases wait.
-func (b *badSnapshots) check(term uint64) error {
-	if b.term == term && !b.retry.isDue(time.Now()) {
-		return status.Error(codes.ResourceExhausted, "this leader's last snapshot was corrupt")
-	}
-	return nil
-}
-
 func (d *download) continues(t transfer, offset int64) bool {
 	return d != nil && d.transfer == t && offset >= 0 && offset <= d.size
 }
@@ -161,9 +139,6 @@ func (s *Server) startDownload(t transfer) error {
 	fromDeposedLeader := t.term < s.raftTerm.Load() || s.download != nil && t.term < s.download.term
 	if fromDeposedLeader {
 		return status.Error(codes.Aborted, "a later term has begun")
-	}
-	if err := s.badSnapshots.check(t.term); err != nil {
-		return err
 	}
 	s.dropDownload()
 	if err := s.call(s.ctx, func() { s.level = false }); err != nil {

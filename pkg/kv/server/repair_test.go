@@ -55,7 +55,7 @@ func (g *group) requireRepaired() {
 	}
 }
 
-// withoutRepairRoutes has members respond as release 0.5.0 does.
+// withoutRepairRoutes has members serve neither values nor copies.
 func (g *group) withoutRepairRoutes(names ...string) {
 	for _, name := range names {
 		n := g.members[name]
@@ -476,14 +476,12 @@ func TestSalvageTakesValuesFromOtherDatabases(t *testing.T) {
 	}
 }
 
-func TestLeaderThatSentACorruptSnapshotHasToWait(t *testing.T) {
+func TestACorruptSnapshotIsRefused(t *testing.T) {
 	a := readyGroup(t, func(c *Config) { c.Election = time.Minute }, "a").members["a"]
 	first, garbage := transfer{term: 9, id: 1}, make([]byte, 20_000)
 	require.NoError(t, a.savePart(first, 0, garbage))
 	message := &raftpb.Message{Type: raftpb.MsgSnap.Enum(), To: new(a.ID()), Term: &first.term}
 	require.ErrorIs(t, a.finishDownload(first, int64(len(garbage)), message), backend.ErrDamaged)
-	require.Equal(t, codes.ResourceExhausted, status.Code(a.savePart(transfer{term: 9, id: 2}, 0, nil)))
-	require.NoError(t, a.savePart(transfer{term: 10, id: 3}, 0, nil), "another leader")
 }
 
 func TestBackoff(t *testing.T) {

@@ -86,7 +86,6 @@ type Server struct {
 	tail           *tail.Tail
 	taking         sync.Mutex               // held while a snapshot comes in
 	download       *download                // nil unless a snapshot is coming in parts
-	badSnapshots   badSnapshots             // protected by taking
 	unpacker       atomic.Pointer[unpacker] // nil while a part has it, and between transfers
 	granting       sync.Mutex               // see submit
 	compacting     sync.Mutex               // see compact

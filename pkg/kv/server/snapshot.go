@@ -14,7 +14,6 @@ import (
 	"google.golang.org/grpc/status"
 	"google.golang.org/protobuf/proto"
 
-	"github.com/corebox-os/corebox/pkg/kv/backend"
 	"github.com/corebox-os/corebox/pkg/kv/internal/apply"
 	"github.com/corebox-os/corebox/pkg/kv/internal/mvcc"
 	"github.com/corebox-os/corebox/pkg/kv/internal/peer"
@@ -92,9 +91,6 @@ func (t *throttle) Write(p []byte) (int, error) {
 func (s *Server) offer(ctx context.Context, m *raftpb.Message, path string) error {
 	debug.FreeOSMemory() // or the garbage of the transfer would add to the keys' peak
 	got, err := s.backend.Examine(path, s.fitsTwoIndexes())
-	if errors.Is(err, backend.ErrDamaged) {
-		s.badSnapshots.note(m.GetTerm(), s.config.Election)
-	}
 	if err != nil {
 		return err
 	}

@@ -97,7 +97,7 @@ func (h Host) Unload() error {
 func (h Host) files() fs.FS { return os.DirFS(h.Root) }
 
 func (h Host) replace(config rules.Config, wayIn ...rules.Rule) error {
-	_ = h.writeFallback(config.Rules) // the unit cannot write to /etc, and FollowSSHD tries again
+	_ = os.Remove(h.path(rules.LeftoverFile)) // it is usually missing, and the unit cannot write to /etc
 	if len(config.Files) == 0 {
 		h.dropMembers()
 		return h.remove()

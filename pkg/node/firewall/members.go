@@ -64,7 +64,7 @@ func (h Host) membership(members []Member) membership {
 	if state.Node.Replica {
 		m.ports = append(m.ports, layout.ClientPort, layout.PeerPort)
 	}
-	if state.Node.Replica && len(state.Replicas) == 1 { // release 0.8.0 may have added one, after a fallback
+	if state.Node.Replica && len(state.Replicas) == 1 {
 		m.solitude = h.solitude()
 	}
 	for _, address := range state.Replicas {

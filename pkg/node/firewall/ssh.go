@@ -1,14 +1,11 @@
 package firewall
 
 import (
-	"bytes"
 	"cmp"
 	"fmt"
 	"net/netip"
-	"os"
 	"slices"
 
-	"github.com/corebox-os/corebox/pkg/base/atomicfile"
 	"github.com/corebox-os/corebox/pkg/login/lockout"
 	"github.com/corebox-os/corebox/pkg/login/lockout/survey"
 	"github.com/corebox-os/corebox/pkg/model/firewall/rules"
@@ -141,36 +138,9 @@ func (h Host) FollowSSHD() error {
 			return err
 		}
 		wanted := h.withGroups(h.withSSHD(withoutGroups(list)))
-		if !slices.EqualFunc(list, wanted, isSameRule) {
-			if err := h.write(wanted); err != nil {
-				return err
-			}
-		}
-		isBuiltIn := func(r rules.Rule) bool { return r.Origin == rules.Origin{} }
-		return h.writeFallback(slices.DeleteFunc(list, isBuiltIn))
-	})
-}
-
-// writeFallback keeps sshd's ports open after a fallback to release 0.8.0.
-func (h Host) writeFallback(list []rules.Rule) error {
-	file := h.path(rules.FallbackFile)
-	followed := lockout.Follow(list, survey.ReadRecord(h.Root).Ports)
-	old, err := os.ReadFile(file)
-	if len(followed) == 0 {
-		if err != nil {
+		if slices.EqualFunc(list, wanted, isSameRule) {
 			return nil
 		}
-		return os.Remove(file)
-	}
-	text := []byte("# Written by corebox, for a fallback to release 0.8.0. Later releases ignore this file.\n")
-	for _, r := range followed {
-		text = fmt.Appendln(text, r)
-	}
-	if bytes.Equal(old, text) {
-		return nil
-	}
-	if err := os.MkdirAll(h.path(rules.Dir), 0o755); err != nil {
-		return err
-	}
-	return atomicfile.Write(file, text, 0o644)
+		return h.write(wanted)
+	})
 }

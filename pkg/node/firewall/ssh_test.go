@@ -54,10 +54,8 @@ func TestRulesFollowSSHD(t *testing.T) {
 	h.startSSHD("2222")
 	require.Equal(t, "2200 from 192.0.2.0/24; 2222 from 192.0.2.0/24", h.tcpRules())
 	require.Empty(t, h.status().Problem)
-	text, err := os.ReadFile(h.path(rules.FallbackFile))
-	h.must(err)
-	require.Contains(t, string(text), "\nallow tcp 2222 from 192.0.2.0/24\n")
 
+	h.write(rules.LeftoverFile, "allow tcp 2222")
 	h.write(sshdConfig, "Port 2223")
 	h.boot("allow tcp 2200 from 192.0.2.0/24")
 	h.startSSHD("2223")
@@ -66,7 +64,7 @@ func TestRulesFollowSSHD(t *testing.T) {
 
 	h.must(os.Remove(h.path(rules.File)))
 	h.must(h.Reload())
-	require.False(t, h.status().On || h.has(rules.FallbackFile))
+	require.False(t, h.status().On || h.has(rules.LeftoverFile))
 }
 
 func TestALaterRuleDoesNotFollowSSHD(t *testing.T) {

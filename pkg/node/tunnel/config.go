@@ -31,7 +31,7 @@ type Peer struct {
 	IsSealed bool `json:"sealed,omitempty"`
 	// NeedsTunnel says that the pair began with a join over public addresses, and so is closed before its first handshake.
 	NeedsTunnel bool `json:"needsTunnel,omitempty"`
-	// FollowsFloating is from the peer's last Report.
+	// FollowsFloating is from the peer's last Report. Only version.Previous reads it.
 	FollowsFloating bool `json:"followsFloating,omitempty"`
 	// Interface is the one through which the peer is reached outside the tunnel.
 	Interface string `json:"interface,omitempty"`
@@ -191,7 +191,7 @@ func (c Config) peerFor(m Member) Peer {
 	return Peer{Name: m.Name, MachineID: m.MachineID}
 }
 
-// told returns a peer with what it has reported. Only an earlier release unseals it. It does not get the key of another
+// told returns a peer with what it has reported. Only the phase Unsupported unseals it. It does not get the key of another
 // peer, because WireGuard would merge the two.
 func (p Peer) told(r Report, self string, mayHaveKey bool) Peer {
 	switch r.Phase {

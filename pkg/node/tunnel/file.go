@@ -17,7 +17,7 @@ import (
 const (
 	// File has a node's Config. It exists only while the node has peers.
 	File = "/var/lib/corebox/cluster/tunnel.json"
-	// SpareFile is a copy, which counts only while File is damaged. Release 0.8.0 neither updates nor removes it.
+	// SpareFile is a copy, which counts only while File is damaged.
 	SpareFile = File + ".spare"
 )
 

@@ -61,18 +61,12 @@ func (c Config) closedFloating() (all []netip.Addr) {
 	return all
 }
 
-// Followers returns the addresses of the closed peers that accept a floating address as a source in the tunnel.
+// Followers returns the addresses of the closed peers, which accept a floating address as a source in the tunnel.
 func (c Config) Followers() (all []netip.Addr) {
 	for _, p := range c.Peers {
-		if p.IsClosed() && p.FollowsFloating {
+		if p.IsClosed() {
 			all = append(all, p.Addresses...)
 		}
 	}
 	return all
-}
-
-// leaksFloating reports whether the pair is sealed, and yet talks to a floating address of one of the two in clear.
-func (c Config) leaksFloating(p Peer) bool {
-	isOfPair := func(f Floating) bool { return f.Holder == "" || f.Holder == p.Name }
-	return p.IsSealed && !p.FollowsFloating && slices.ContainsFunc(c.Floating, isOfPair)
 }

@@ -49,9 +49,6 @@ func (m *Monitor) Judge(c Config, v View, counters map[string]Counter, now time.
 		}
 		signs[p.Name] = s
 		isOverdue := isUp && now.Sub(s.at) > Patience+v.LeaseTTL
-		if isUp && c.leaksFloating(p) {
-			faulty.floating = append(faulty.floating, p)
-		}
 
 		state := Clear
 		switch {
@@ -65,7 +62,7 @@ func (m *Monitor) Judge(c Config, v View, counters map[string]Counter, now time.
 			state = Broken
 		case !isUp:
 		case member.Report.Phase == Unsupported:
-			faulty.earlier = append(faulty.earlier, p)
+			faulty.keyless = append(faulty.keyless, p)
 		case !isOverdue:
 			state = Connecting
 		case p.IsClosed():
@@ -86,7 +83,7 @@ func (m *Monitor) Judge(c Config, v View, counters map[string]Counter, now time.
 }
 
 // faults has the peers of each finding.
-type faults struct{ broken, closed, blocked, keyless, earlier, floating []Peer }
+type faults struct{ broken, closed, blocked, keyless []Peer }
 
 // findings has only warnings for traffic in clear. That works as it always has, so it must hold up no rollout and no upgrade.
 func (c Config) findings(of faults) (all []finding.Finding) {
@@ -101,8 +98,6 @@ func (c Config) findings(of faults) (all []finding.Finding) {
 	add("closed", finding.Problem, of.closed, "traffic to %s is dropped, because no handshake has succeeded and the addresses are public", c.adviseOnPorts(of.closed))
 	add("blocked", finding.Warning, of.blocked, "traffic to %s is not encrypted, because no handshake has succeeded", c.adviseOnPorts(of.blocked))
 	add("missing", finding.Warning, of.keyless, "traffic to %s is not encrypted, because there is no tunnel on that side", finding.See(finding.Nodectl("problems")))
-	add("unsupported", finding.Warning, of.earlier, "traffic to %s is not encrypted, because an earlier release runs there", finding.Advise("run %s", finding.Nodectl("upgrade")))
-	add("floating", finding.Warning, of.floating, "traffic with %s at a floating address is not encrypted, because an earlier release runs there", finding.Advise("run %s", finding.Nodectl("upgrade")))
 	return all
 }
 

@@ -30,7 +30,7 @@ type Phase string
 
 // The phases.
 const (
-	Unsupported Phase = ""         // release 0.7.0 or earlier, and nothing else
+	Unsupported Phase = ""         // the node lacks the unit that closes its pairs at boot
 	Starting    Phase = "starting" // noded has not looked at its peers yet
 	Running     Phase = "running"
 	Disabled    Phase = "off" // by the cluster's setting
@@ -64,9 +64,9 @@ type Report struct {
 	Phase Phase  `json:"phase"`
 	Key   string `json:"key,omitempty"` // public, in base64; empty while the node has no interface
 	Port  uint16 `json:"port,omitempty"`
-	// IsStrict says that the node has joined with a release after 0.8.0, so no traffic in clear depends on its pairs.
+	// IsStrict says that the node has closed its pairs since its join, so no traffic in clear depends on them.
 	IsStrict bool `json:"strict,omitempty"`
-	// FollowsFloating says that the node routes floating addresses through the tunnel, as release 0.8.0 does not.
+	// FollowsFloating is true in the phase Running. Without it, version.Previous would route no floating address through the tunnel.
 	FollowsFloating bool `json:"followsFloating,omitempty"`
 	// Peers leaves out those that are Encrypted, so that it is empty in a healthy cluster of any size.
 	Peers map[string]State `json:"peers,omitempty"`

@@ -182,7 +182,6 @@ func TestMonitor(t *testing.T) {
 		"UDP is dropped":        {config: open, early: Connecting, late: Clear, want: "n1: warning: tunnel blocked: traffic to n2 is not encrypted, because no handshake has succeeded; allow UDP port 2384 "},
 		"closed from the start": {config: closed, early: Connecting, late: Broken, want: "n1: tunnel closed: traffic to n2 is dropped, because no handshake has succeeded and the addresses are public; allow UDP port 2384 "},
 		"closed and down":       {config: closed, before: down, after: down, early: Broken, late: Broken},
-		"a holder of 0.8.0":     {config: floating, received: 32, want: "warning: tunnel floating: traffic with n2 at a floating address is not encrypted"},
 		"in one direction":      {config: open, received: 148, early: Connecting, late: Clear, want: "tunnel blocked"},
 		"on another port":       {config: open.Following(otherPort), early: Connecting, late: Clear, want: "allow UDP ports 2384 to 2393"},
 		"down, never sealed":    {config: open, before: down, after: down, early: Clear, late: Clear},

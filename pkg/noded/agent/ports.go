@@ -26,7 +26,7 @@ const portsTopic = "cluster ports"
 // It also decides while the firewall is off, so that the first load is right.
 func runPorts(ctx context.Context, env *Env) error {
 	host := firewall.Host{Root: string(env.Root)}
-	if node, _ := env.Node(); !node.Replica { // it may have been alone before a fallback to 0.8.0
+	if node, _ := env.Node(); !node.Replica { // it may have been a lone replica before
 		if err := host.SetClusterPorts(false, nil); err != nil {
 			return err
 		}

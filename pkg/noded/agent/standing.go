@@ -25,7 +25,7 @@ type stored struct {
 // left to a replica, which checks the node's key and hands out the certificates or the CA.
 func adopt(s local.State, seen stored, now time.Time) local.State {
 	otherSigner := trust.Signer(seen.trust) != trust.Signer(s.Trust)
-	// Release 0.2.0 drops the lockout when it writes the trust. A replica that still knows it puts it back.
+	// A restored store may lack the lockout. A replica that still knows it puts it back.
 	endsLockout := seen.trust.Lockout < s.Trust.Lockout
 	if otherSigner || endsLockout || !sameNode(s.Node, seen.node) || trust.Forgets(seen.trust, s.Trust, now) {
 		return s
@@ -75,7 +75,7 @@ const (
 	needsReplica     need = "it is due a replica"
 	needsRecord      need = "the store has another record of it"
 	needsTrust       need = "the store has other CAs or revocations"
-	needsSeal        need = "the trust was written by 0.2.0"
+	needsSeal        need = "the trust has no seal"
 )
 
 func (s standing) need() need {

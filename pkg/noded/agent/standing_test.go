@@ -58,8 +58,8 @@ func TestWhatANodeAdoptsAndWhenItAsks(t *testing.T) {
 		"a label":          {func(s *standing, _ *pki.CA) { s.seen.node.Labels = registry.Labels{"a": "b"} }, adopted, needsNothing, needsNothing},
 		"a free seat":      {func(s *standing, _ *pki.CA) { s.seen.settings.MaxReplicas++ }, adopted, needsReplica, needsNothing},
 		"a leak":           {func(s *standing, _ *pki.CA) { s.seen.trust.Serial, s.seen.trust.Rekey = 6, 6 }, adopted, needsKey, needsKey},
-		"from 0.2.0":       {func(s *standing, _ *pki.CA) { s.seen.trust.Serial, s.seen.trust.Seal = 6, nil }, adopted, needsNothing, needsSeal},
-		"0.2.0 has dropped the lockout": {func(s *standing, _ *pki.CA) {
+		"no seal":          {func(s *standing, _ *pki.CA) { s.seen.trust.Serial, s.seen.trust.Seal = 6, nil }, adopted, needsNothing, needsSeal},
+		"the store lacks the lockout": {func(s *standing, _ *pki.CA) {
 			s.state.Node.KeySerial, s.state.Trust.Rekey, s.state.Trust.Lockout = 4, 4, 4
 			s.seen.node = s.state.Node
 			s.seen.trust.Serial, s.seen.trust.Seal = 6, nil

@@ -81,7 +81,7 @@ type tunnelStatus struct {
 	Tunnel tunnel.Report `json:"tunnel"`
 }
 
-// report returns nil for what no release has written, which must not pass for the status of an earlier release.
+// report returns nil for a status that is unreadable, which must not pass for the phase tunnel.Unsupported.
 func (s tunnelStatus) report() *tunnel.Report {
 	if s.BootID == "" {
 		return nil

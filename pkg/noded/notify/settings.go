@@ -105,7 +105,7 @@ func requestTest(ctx context.Context, store *clientv3.Client, s notifyconf.Setti
 		return "", err
 	}
 	if sender == "" {
-		return "", errors.New("no replica is up whose release can send notifications; see 'nodectl nodes'")
+		return "", errors.New("no replica is up to send notifications; see 'nodectl nodes'")
 	}
 	const seconds = 60
 	lease, err := store.Grant(ctx, seconds)

@@ -189,7 +189,6 @@ func (a *agent) releases(ctx context.Context, u *update, version string) (manife
 func (a *agent) rollback(ctx context.Context, urgency plan.Urgency) error {
 	other, u := a.slots.Other, a.record.Update
 	withdrawn := a.withdrawals.known.Reason(other.RootHash)
-	lockedOut := bootdisk.CheckOpensState(other.Version)
 	switch {
 	case a.onTrial():
 		if urgency == plan.Never {
@@ -207,8 +206,6 @@ func (a *agent) rollback(ctx context.Context, urgency plan.Urgency) error {
 		return fmt.Errorf("cannot roll back: slot %s holds no version; see 'updatectl apply --version V --allow-downgrade'", other.Name)
 	case other.Status != bootdisk.Good:
 		return fmt.Errorf("cannot roll back: slot %s holds %s (%s), not a version that worked; see 'updatectl apply --version V --allow-downgrade'", other.Name, other.Version, other.Status)
-	case lockedOut != nil:
-		return fmt.Errorf("cannot roll back: %w", lockedOut)
 	case withdrawn != "" && urgency != plan.Force:
 		return fmt.Errorf("cannot roll back: %s was withdrawn: %s; --force overrides that", other.Version, withdrawn)
 	case u != nil:

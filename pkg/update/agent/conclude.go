@@ -46,12 +46,6 @@ func (r *record) postponement(version string) postponement {
 func (a *agent) conclude() error {
 	u := a.record.Update
 	kept := a.slots.Running.Version == u.Image.Version
-	if u.Recorder == "" { // so the version that ran before this one has the updater of 0.2.0
-		a.record.Legacy = u.Image.Version
-		if kept {
-			a.record.Legacy = u.From
-		}
-	}
 	if kept {
 		return a.keep()
 	}

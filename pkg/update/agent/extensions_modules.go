@@ -57,7 +57,7 @@ func provideModule(from, to string, signatures []extension.ModuleSignature) erro
 	digest := sha256.Sum256(module)
 	i := slices.IndexFunc(signatures, func(s extension.ModuleSignature) bool { return s.Digest == digest && len(s.Trailer) > 0 })
 	if i < 0 {
-		return errors.Join(errors.New("the release has no signature for it; it must be signed by updatectl 0.5.0 or later"), os.Symlink(from, to))
+		return errors.Join(errors.New("the release has no signature for it; its publisher has to sign it with a current updatectl"), os.Symlink(from, to))
 	}
 	return atomicfile.Write(to, append(module, signatures[i].Trailer...), 0o644)
 }

@@ -9,7 +9,6 @@ import (
 	"testing"
 
 	"github.com/corebox-os/corebox/pkg/update/bootdisk"
-	"github.com/corebox-os/corebox/pkg/update/control"
 )
 
 // The second is what `systemd-id128 machine-id -a de35106b6ec24688b63afddaa156679b` prints for the first.
@@ -41,8 +40,7 @@ func TestDrainSurvivesAProxysTimeout(t *testing.T) {
 	await(t, "^(pre-reboot "+zincatiID+"\n){3,}steady-state "+zincatiID+"\n$", calls.String)
 }
 
-// The updater of 0.2.0 takes and releases the lock under the machine ID.
-func TestFleetLockAcrossVersionsOfTheUpdater(t *testing.T) {
+func TestAClaimOfRelease020IsReleasedUnderTheMachineID(t *testing.T) {
 	w := newWorld(t)
 	var calls transcript
 	n := w.fleetLockNode(&calls, func() int { return http.StatusOK })
@@ -54,8 +52,4 @@ func TestFleetLockAcrossVersionsOfTheUpdater(t *testing.T) {
 	n.boot("2")
 	n.onDisk((*bootdisk.Disk).Bless)
 	await(t, "steady-state "+machineID+"\n$", calls.String)
-
-	n.do(control.Command{Verb: "rollback"}, "")
-	n.rebootsInto("1")
-	await(t, "steady-state "+machineID+"\n(pre-reboot "+machineID+"\n)+$", calls.String)
 }

@@ -37,22 +37,13 @@ type deferral string
 
 func (d deferral) Error() string { return string(d) }
 
-// checkHooksCanBeUndone finds what would leave the node drained: a hook of either kind that
-// cannot run, or a fleet rollback to a version without hooks, which it defers.
+// checkHooksCanBeUndone finds what would leave the node drained: a hook of either kind that cannot run.
 func (a *agent) checkHooksCanBeUndone() error {
-	hooks, err := hook.List(a.Root, hook.PreReboot)
-	if err != nil {
+	if _, err := hook.List(a.Root, hook.PreReboot); err != nil {
 		return err
 	}
-	if _, err := hook.List(a.Root, hook.PostReboot); err != nil {
-		return err
-	}
-	u := a.record.Update
-	unattendedRecall := u.Recall && !u.Requested
-	if !unattendedRecall || !a.slots.Other.Legacy || len(hooks) == 0 {
-		return nil
-	}
-	return deferral(fmt.Sprintf("the rollback to %s would leave this node drained, because that version runs no post-reboot hooks; run 'updatectl reboot', and then undo the pre-reboot hooks by hand", u.Image.Version))
+	_, err := hook.List(a.Root, hook.PostReboot)
+	return err
 }
 
 // drain withdraws the node's services, and runs the pre-reboot hooks.

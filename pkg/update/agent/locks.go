@@ -9,7 +9,6 @@ import (
 	"slices"
 	"time"
 
-	"github.com/corebox-os/corebox/pkg/disk/esp"
 	"github.com/corebox-os/corebox/pkg/update/config"
 	"github.com/corebox-os/corebox/pkg/update/internal/lock"
 )
@@ -18,7 +17,7 @@ import (
 // released whatever the strategy has become since.
 type rebootLock struct {
 	FleetLock string     `json:"fleetLock,omitempty"` // URL; "" for the semaphore in kvd
-	ID        string     `json:"id,omitempty"`        // at that URL; "" for the machine ID, as in 0.2.0
+	ID        string     `json:"id,omitempty"`        // at that URL; "" in a stored claim stands for the machine ID
 	Group     string     `json:"group"`
 	Granted   time.Time  `json:"granted,omitzero"`
 	KV        config.KV  `json:"kv,omitzero"`
@@ -39,16 +38,6 @@ type unansweredError struct{ error }
 
 func (a *agent) fleetLock(c rebootLock) lock.FleetLock {
 	return lock.FleetLock{URL: c.FleetLock, ID: cmp.Or(c.ID, a.Host.MachineID), Group: c.Group, HTTP: a.client()}
-}
-
-// fleetLockID is the ID for a claim. It has to be one that the next version can release.
-func (a *agent) fleetLockID() string {
-	legacy := a.record.Legacy
-	knownAsLegacy := legacy != "" && esp.CompareVersions(a.record.Update.Image.Version, legacy) <= 0
-	if knownAsLegacy || a.slots.Other.Legacy {
-		return ""
-	}
-	return lock.FleetLockID(a.Host.MachineID)
 }
 
 func holder(h Host, c config.Config) lock.Holder {
@@ -77,7 +66,7 @@ func (a *agent) acquire(ctx context.Context) (err error) {
 }
 
 func (a *agent) acquireFleetLock(ctx context.Context, c rebootLock) error {
-	c.ID = a.fleetLockID()
+	c.ID = lock.FleetLockID(a.Host.MachineID)
 	if err := a.stake(c); err != nil {
 		return err
 	}

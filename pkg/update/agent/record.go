@@ -52,8 +52,6 @@ type record struct {
 	Postponed postponement `json:"postponed,omitzero"`
 	Drained   bool         `json:"drained,omitempty"` // saved BEFORE the first pre-reboot hook runs
 	Resume    *resumption  `json:"resume,omitempty"`
-	// Legacy is the newest version known to have the updater of 0.2.0.
-	Legacy string `json:"legacy,omitempty"`
 }
 
 // An update is on its way into the other slot.
@@ -67,8 +65,8 @@ type update struct {
 	Root      string        `json:"root,omitempty"` // trusted for Bundle
 	Urgency   plan.Urgency  `json:"urgency,omitempty"`
 	Started   time.Time     `json:"started,omitzero"`
-	// Recorder is the corebox version of the updater that began it. 0.2.0 leaves it out, and
-	// drops it from a record that it rewrites.
+	// Recorder is the corebox version of the updater that began it. Only version.Previous reads it, which takes
+	// an update without one for that of a much older updater.
 	Recorder string `json:"recorder,omitempty"`
 
 	Delta      bool               `json:"delta,omitempty"`

@@ -32,7 +32,7 @@ func (a *agent) restoreServices(ctx context.Context) error {
 }
 
 // endForgottenDrain registers the services if the record knows nothing of their withdrawal. The
-// record was damaged then, or rewritten by 0.2.0 after a rollback.
+// record was damaged then.
 func (a *agent) endForgottenDrain(ctx context.Context) {
 	if a.ReadOnly || a.record.Drained || a.record.Resume != nil {
 		return

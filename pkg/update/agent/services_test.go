@@ -16,7 +16,6 @@ import (
 
 const updateHold = "var/lib/corebox/cluster/drain-update.json"
 
-// A rollback to 0.2.0 leaves the hold, and that version drops it from the record.
 func TestServicesReturnAfterAForgottenDrain(t *testing.T) {
 	w := newWorld(t)
 	n := w.node("a", "")

@@ -13,8 +13,7 @@ import (
 	"github.com/corebox-os/corebox/pkg/update/manifest"
 )
 
-// withdrawalsFile is apart from the record, because 0.2.0 rewrites that without the fields
-// that it does not know, and a withdrawal is the usual reason to go back to 0.2.0.
+// withdrawalsFile has the withdrawals that the node has seen. It is apart from the record.
 const withdrawalsFile = "withdrawn.json"
 
 // withdrawals are what the agent knows, and what the file has of that.

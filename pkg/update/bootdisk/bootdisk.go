@@ -42,8 +42,6 @@ type Slot struct {
 	RootHash string `json:"rootHash,omitempty"`
 	Status   Status `json:"status"`
 	Device   string `json:"device,omitempty"` // the root partition, such as /dev/vda4; "" in an image
-	// Legacy says that the slot is built on corebox 0.2.0 or older, whatever its Version.
-	Legacy bool `json:"-"`
 	// Reason is why a Failed slot was rejected, if its boot had no STATE to record that on.
 	Reason string `json:"reason,omitempty"`
 }

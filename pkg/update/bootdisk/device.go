@@ -124,7 +124,7 @@ func (d *device) flock(how int) error {
 }
 
 // claim opens a partition exclusively. That fails while it is mounted in any namespace, and
-// keeps it from being mounted. It waits out brief mounts, like those of version 0.1.0.
+// keeps it from being mounted. It waits out brief mounts.
 func claim(partition string) (*os.File, error) {
 	for range 50 {
 		f, err := os.OpenFile(partition, os.O_RDONLY|unix.O_EXCL, 0)

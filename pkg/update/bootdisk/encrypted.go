@@ -6,30 +6,9 @@ import (
 	"io"
 	"os"
 
-	"github.com/corebox-os/corebox/pkg/disk/esp"
 	"github.com/corebox-os/corebox/pkg/disk/forecast"
 	"github.com/corebox-os/corebox/pkg/disk/sealed/handover"
 )
-
-// CheckOpensState refuses a version that would leave this node without its STATE, because that is
-// encrypted or mirrored.
-func CheckOpensState(version string) error { return checkUsesState(version, "") }
-
-func checkUsesState(version, root string) error {
-	return cmp.Or(checkAssembles(version, root), checkOpensState(version, isEncrypted(root)))
-}
-
-func isEncrypted(root string) bool {
-	_, err := os.Lstat(root + handover.PartitionLink)
-	return err == nil
-}
-
-func checkOpensState(version string, encrypted bool) error {
-	if encrypted && esp.CompareVersions(version, "0.3") < 0 {
-		return fmt.Errorf("this node's STATE is encrypted, and %s cannot unlock it: that takes 0.3.0 or later", version)
-	}
-	return nil
-}
 
 // A sealCheck is forecast.Node.Check.
 type sealCheck func(next, running forecast.Boot) error
@@ -90,15 +69,10 @@ func (d *Disk) checkUnlocks(v *view, loader, kernel *io.SectionReader, version s
 		return err
 	}
 	for _, old := range installed {
-		next := forecast.Boot{Loader: cmp.Or(loader, old.Data), Kernel: kernel, Exact: predatesAnnouncements(v, version)}
+		next := forecast.Boot{Loader: cmp.Or(loader, old.Data), Kernel: kernel}
 		if err := check(next, forecast.Boot{Loader: old.Data, Kernel: running}); err != nil {
 			return fmt.Errorf("version %s would boot with STATE locked: %w", version, err)
 		}
 	}
 	return nil
-}
-
-// predatesAnnouncements is false for the running version, whatever its owner has called it.
-func predatesAnnouncements(v *view, version string) bool {
-	return version != v.running.image.Version && esp.CompareVersions(version, "0.4") < 0
 }

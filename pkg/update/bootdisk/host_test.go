@@ -11,7 +11,6 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/corebox-os/corebox/pkg/disk/esp"
-	"github.com/corebox-os/corebox/pkg/disk/sealed/handover"
 	"github.com/corebox-os/corebox/pkg/disk/secureboot"
 	"github.com/corebox-os/corebox/pkg/update/bootdisk"
 	"github.com/corebox-os/corebox/pkg/update/bootdisk/disktest"
@@ -76,24 +75,6 @@ func TestWhichHostsTakeAnUnsignedRelease(t *testing.T) {
 // stageKernel is the last step of staging a release.
 func stageKernel(r disktest.Release) func(*bootdisk.Disk) error {
 	return func(d *bootdisk.Disk) error { return d.Stage(r.Version, r.RootHash.String(), disktest.Section(r.UKI)) }
-}
-
-func TestWhichReleasesAnEncryptedNodeTakes(t *testing.T) {
-	encrypted := rootWith(t, handover.PartitionLink)
-	for version, opens := range map[string]bool{"0.2.0": false, "0.3.0": true} {
-		all := newReleases(t)
-		all[version] = release(t, version)
-		n := newNode(t, all, 512, "1").run("stage " + version)
-		d := n.disk()
-		d.SetRoot(encrypted)
-		for _, step := range []func(*bootdisk.Disk) error{stageKernel(all[version]), (*bootdisk.Disk).Activate} {
-			if opens {
-				require.NoError(t, step(d))
-			} else {
-				n.refuses("cannot unlock it", func() error { return step(d) })
-			}
-		}
-	}
 }
 
 func TestWhichStepsNoticeARottenKernel(t *testing.T) {

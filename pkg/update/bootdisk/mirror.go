@@ -9,7 +9,6 @@ import (
 	"strings"
 
 	"github.com/corebox-os/corebox/pkg/disk"
-	"github.com/corebox-os/corebox/pkg/disk/esp"
 	"github.com/corebox-os/corebox/pkg/disk/mirror"
 )
 
@@ -140,12 +139,4 @@ func (v *view) setGeneration(number uint64) error {
 		return err
 	}
 	return v.files.Repair()
-}
-
-// checkAssembles refuses a version that would leave this node without its STATE, because that is mirrored.
-func checkAssembles(version, root string) error {
-	if mirror.Node(root+"/").Active() && esp.CompareVersions(version, "0.4") < 0 {
-		return fmt.Errorf("this node's boot disk is mirrored, and %s cannot use it: that takes 0.4.0 or later", version)
-	}
-	return nil
 }

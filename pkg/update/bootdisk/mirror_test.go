@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"os"
-	"path/filepath"
 	"reflect"
 	"runtime/debug"
 	"strings"
@@ -14,7 +13,6 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/corebox-os/corebox/pkg/disk/mirror"
 	"github.com/corebox-os/corebox/pkg/update/bootdisk"
 )
 
@@ -201,16 +199,6 @@ func TestMirrorCopiesAndRemovesOtherFiles(t *testing.T) {
 		}
 	}
 	second.fsck()
-}
-
-func TestMirrorRefusesOlderReleases(t *testing.T) {
-	d, root := openImage(t, newImage(t, "1"), "1"), t.TempDir()
-	require.NoError(t, os.MkdirAll(filepath.Join(root, mirror.Dir), 0o755))
-	d.SetRoot(root)
-	if err := release(t, "0.3.0").Stage(d); err == nil || !strings.Contains(err.Error(), "mirrored") {
-		t.Errorf("got %v", err)
-	}
-	require.NoError(t, release(t, "0.4.0").Stage(d))
 }
 
 func TestDamagedSlotIsNotCopied(t *testing.T) {

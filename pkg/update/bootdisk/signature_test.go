@@ -4,7 +4,6 @@ import (
 	"bytes"
 	"encoding/binary"
 	"errors"
-	"fmt"
 	"io"
 	"os"
 	"path/filepath"
@@ -199,25 +198,6 @@ func TestNewBootloaderHasToUnlockOnlyWhatMayBoot(t *testing.T) {
 		})
 		if err := d.UpdateLoader(all["3"].Loader); !errors.Is(err, want) {
 			t.Errorf("after %q: %v", script, err)
-		}
-	}
-}
-
-func TestOnlyOlderReleasesNeedAnExactForecast(t *testing.T) {
-	all := releases{}
-	for _, version := range []string{"0.3.0", "0.3.1", "0.4"} {
-		all[version] = release(t, version)
-	}
-	for version, want := range map[string]string{"0.3.1": "[true true false false]", "0.4": "[false false false false]"} {
-		d := newNode(t, all, 512, "0.3.0").run("stage " + version).disk()
-		var exact []bool // of the update and then of the running version, each with both bootloaders
-		d.SetSeals(func(next, _ forecast.Boot) error {
-			exact = append(exact, next.Exact)
-			return nil
-		})
-		require.NoError(t, d.Activate())
-		if got := fmt.Sprint(exact); got != want {
-			t.Errorf("%s: got %s, want %s", version, got, want)
 		}
 	}
 }

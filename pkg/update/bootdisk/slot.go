@@ -41,8 +41,7 @@ func (s *slot) describe() Slot {
 	if s.status == Empty {
 		return Slot{Name: s.name, Status: Empty}
 	}
-	legacy := !s.image.BIOS // every image since 0.3.0 declares it
-	return Slot{Name: s.name, Version: s.image.Version, RootHash: s.image.RootHash.String(), Status: s.status, Legacy: legacy, Reason: s.record.Reason}
+	return Slot{Name: s.name, Version: s.image.Version, RootHash: s.image.RootHash.String(), Status: s.status, Reason: s.record.Reason}
 }
 
 func (s *slot) counter() esp.Entry {
@@ -102,7 +101,7 @@ func (s *slot) stated(running bool) Status {
 	case strings.HasSuffix(name, failedSuffix):
 		return Failed
 	case armed && hasBooted:
-		return Good // only a bless leaves this name, and that of 0.1.0 writes no record
+		return Good // only a bless leaves this name, which may have written no record
 	case s.record.Status == Good || s.record.Status == Trial:
 		return s.record.Status
 	}

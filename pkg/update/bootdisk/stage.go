@@ -112,9 +112,6 @@ func (d *Disk) Stage(version, rootHash string, uki *io.SectionReader) error {
 		if err := d.checkSignature("the kernel image", uki); err != nil {
 			return err
 		}
-		if err := checkUsesState(version, d.root); err != nil {
-			return err
-		}
 		if err := d.checkRoot(s, image.RootHash); err != nil {
 			return fmt.Errorf("slot %s: %w", s.name, err)
 		}

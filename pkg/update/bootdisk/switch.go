@@ -20,9 +20,6 @@ func (d *Disk) Activate() error {
 		if s.status == Empty {
 			return fmt.Errorf("slot %s is empty", s.name)
 		}
-		if err := checkUsesState(s.image.Version, d.root); err != nil {
-			return err
-		}
 		if err := d.checkNoDefault(v); err != nil {
 			return err
 		}

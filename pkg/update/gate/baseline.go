@@ -26,11 +26,7 @@ const Dir = "/var/lib/corebox/update"
 // A Baseline is what worked under the old version, and later the verdict on the new one.
 type Baseline struct {
 	Works map[string]bool `json:"works"`
-	// Reached says that the units were found from the default target. The gate of 0.2.0 also
-	// recorded services that had only been started on demand.
-	Reached bool `json:"reached,omitempty"`
-	// CardsOnly says that addresses on loopback were left out.
-	CardsOnly bool `json:"cardsOnly,omitempty"`
+	previousFlags
 	// BootTime is how long the old version took to reach multi-user.target.
 	BootTime time.Duration `json:"bootTime,omitempty"`
 	// StartPeriod is the longest that a container's health check allows for its start.
@@ -62,12 +58,6 @@ func (b Baseline) Restore(undrained Baseline) {
 func (b Baseline) dropStale() {
 	if !b.Final {
 		maps.DeleteFunc(b.Works, func(name string, _ bool) bool { return isWorkload(name) })
-	}
-}
-
-func (b Baseline) revealScripts() {
-	for _, name := range b.worked(scriptPrefix) {
-		b.Works[checkPrefix+name] = true
 	}
 }
 

@@ -96,46 +96,6 @@ func TestOperatorsTimeoutCounts(t *testing.T) {
 	}
 }
 
-// 0.2.0 recorded every running service that any unit wanted.
-func TestBaselineOfAnEarlierRelease(t *testing.T) {
-	h := newHost(t)
-	h.enable("web.service", "")
-	h.set("tunnel.service", neverRan+" WantedBy=backup.service")
-	h.reboot(Baseline{Final: true, Works: map[string]bool{"unit web.service": true, "unit tunnel.service": true}})
-	wantOutcome(t, h, kept)
-	h.set("web.service", failed)
-	wantOutcome(t, h, "rejected: unit web.service: failed")
-	h.set("web.service", "ActiveState=active")
-	h.set("tunnel.service", notFound)
-	wantOutcome(t, h, "rejected: unit tunnel.service: not found")
-}
-
-// After a rollback, 0.2.0 wants every "unit" active, and every "container" to have a restart policy.
-func TestBaselineForAnEarlierRelease(t *testing.T) {
-	h := newHost(t)
-	h.enable("job.service", done)
-	h.enable("once.service", exited)
-	h.enable("app.service", "")
-	h.units["app.service"]["ExecStart"] = "box run --name app image"
-	h.run("app", "no", "")
-	b := h.capture()
-	got := slices.Concat(b.worked(unitPrefix), b.worked(containerPrefix))
-	got = slices.DeleteFunc(got, isCore)
-	if !slices.Equal(got, []string{"app.service"}) {
-		t.Errorf("0.2.0 would wait for %q", got)
-	}
-}
-
-// 0.2.0 knows no advisory checks, and skips only those that its baseline has as not working.
-func TestAdvisoryCheckIsRecordedAsNotWorking(t *testing.T) {
-	h := newHost(t)
-	h.write("/etc/corebox/health.d/space", "# advisory\nfalse")
-	works, known := h.capture().Works[checkPrefix+"space"]
-	if works || !known {
-		t.Errorf("works: %v, known: %v", works, known)
-	}
-}
-
 func TestDrainedWorkloadsThatStartByThemselvesStillCount(t *testing.T) {
 	h := newHost(t)
 	h.enable("web.service", "")

@@ -34,7 +34,6 @@ const (
 	sitePrefix      = "site "              // served by a container of this node: has to answer
 	extensionPrefix = "extension "         // a signed one: has to be merged
 	checkPrefix     = "check "             // a file in health.d
-	scriptPrefix    = "script "            // one that is run whole; only in a stored baseline
 )
 
 // A result is the state of one thing that a node depends on.

@@ -74,12 +74,3 @@ func external(a netlink.Addr, cards []netlink.Link) bool {
 }
 
 func isDefault(r netlink.Route) bool { return r.Dst == nil || r.Dst.IP.IsUnspecified() }
-
-// dropLoopback corrects a baseline of 0.3.0 or before, which took the address of noded's DNS on
-// loopback for the host's. A host that has only IPv6 would never get that back.
-func (b Baseline) dropLoopback() {
-	mayLackIPv4 := b.Works["IPv6"+addressSuffix] && !b.Works["IPv4"+routeSuffix]
-	if !b.CardsOnly && mayLackIPv4 {
-		delete(b.Works, "IPv4"+addressSuffix)
-	}
-}

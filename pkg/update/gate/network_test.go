@@ -87,27 +87,3 @@ func TestNetworkOutages(t *testing.T) {
 		}, "rejected: unit web.service: failed"},
 	})
 }
-
-func TestBaselineThatCountedLoopback(t *testing.T) {
-	for cardsOnly, want := range map[bool]string{false: kept, true: "rejected: IPv4 address: missing"} {
-		h := newHost(t)
-		h.network["IPv6 address"] = result{}
-		b := h.capture()
-		b.CardsOnly = cardsOnly
-		h.reboot(b)
-		h.network["IPv4 address"] = result{problem: "missing"}
-		if got := h.outcome(); got != want {
-			t.Errorf("got %s, want %s", got, want)
-		}
-	}
-}
-
-func TestOldBaselineKeepsAnAddressThatWasInUse(t *testing.T) {
-	for _, works := range []map[string]bool{{}, {"IPv6 address": true, "IPv4 default route": true}} {
-		works["IPv4 address"] = true
-		Baseline{Works: works}.dropLoopback()
-		if !works["IPv4 address"] {
-			t.Errorf("only %v is left", works)
-		}
-	}
-}

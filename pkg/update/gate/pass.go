@@ -60,7 +60,6 @@ type expectation struct {
 	Baseline
 	newVersion bool
 	afterGate  map[string]unit // units that cannot start until the gate has passed
-	reached    map[string]unit // from the default target; only for a baseline of 0.2.0
 }
 
 func (n Node) beginTrial(ctx context.Context) (expectation, error) {
@@ -78,10 +77,6 @@ func (n Node) beginTrial(ctx context.Context) (expectation, error) {
 	}
 	t.dropStale()
 	t.revealScripts()
-	t.dropLoopback()
-	if !t.Reached {
-		t.reached, _ = n.reachedUnits(ctx) // without them, every unit of the baseline counts
-	}
 	return t, nil
 }
 

@@ -19,7 +19,7 @@ func (n Node) Capture(ctx context.Context) (Baseline, error) {
 	if err != nil {
 		return Baseline{}, err
 	}
-	b := Baseline{Reached: true, CardsOnly: true, BootTime: units[multiUser].time("ActiveEnter")}
+	b := Baseline{previousFlags: allFlags(), BootTime: units[multiUser].time("ActiveEnter")}
 	s := survey{}
 	now := n.uptime()
 	for _, u := range units {
@@ -27,8 +27,6 @@ func (n Node) Capture(ctx context.Context) (Baseline, error) {
 	}
 	maps.Copy(s, n.network())
 	n.surveyChecks(ctx, s, Baseline{})
-	n.captureAdvisoryChecks(s)
-	n.captureScripts(s)
 	n.surveyExtensions(s)
 	if s.active("kvd.service") {
 		n.surveyStore(ctx, s)
@@ -88,29 +86,6 @@ func (n Node) loadChecks() ([]health.Check, error) {
 	return health.Load(dirs)
 }
 
-// captureAdvisoryChecks records them as not working, because the gate of 0.2.0 requires every
-// check that its baseline does not know.
-func (n Node) captureAdvisoryChecks(s survey) {
-	checks, _ := n.loadChecks() // surveyChecks reports the error
-	for _, check := range checks {
-		if check.Advisory {
-			s[checkPrefix+check.Name] = result{problem: "advisory"}
-		}
-	}
-}
-
-// captureScripts hides their results from the gate of 0.5.0, which would run them line by line
-// after a rollback, and fail. Baseline.revealScripts undoes that.
-func (n Node) captureScripts(s survey) {
-	checks, _ := n.loadChecks() // surveyChecks reports the error
-	for _, check := range health.Binding(checks) {
-		if check.Script != "" {
-			s[scriptPrefix+check.Name] = s[checkPrefix+check.Name]
-			s[checkPrefix+check.Name] = result{problem: "script"}
-		}
-	}
-}
-
 // surveyChecks runs the health.d files, except those that failed before.
 func (n Node) surveyChecks(ctx context.Context, s survey, b Baseline) {
 	checks, err := n.loadChecks()
@@ -122,12 +97,7 @@ func (n Node) surveyChecks(ctx context.Context, s survey, b Baseline) {
 		if brokenBefore {
 			continue
 		}
-		failure := run(ctx, check)
-		passedByLines := worked && !b.Works[scriptPrefix+check.Name]
-		if failure != nil && check.Script != "" && passedByLines {
-			failure = fmt.Errorf("%w; the earlier version ran each line of it alone, so it may fail there too as a script", failure)
-		}
-		s[name] = result{problem: problem(failure), required: true}
+		s[name] = result{problem: problem(run(ctx, check)), required: true}
 	}
 }
 

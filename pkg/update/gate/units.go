@@ -174,10 +174,9 @@ func (t expectation) after(prefix string, u unit, now time.Duration, lacksFile b
 	default:
 		// A unit that runs once leaves a stamp for its own condition.
 		ranOnce := u.skipped() && !lacksFile
-		onDemand := t.reached != nil && t.reached[name] == nil && u["LoadState"] == "loaded"
 		// It stays failed if the network comes late. The addresses and routes are judged instead.
 		gaveUpWaiting := name == "systemd-networkd-wait-online.service" && u["Result"] == "exit-code"
-		r.exempt = u.maskedByOperator() || waitsForGate || ranOnce || onDemand || gaveUpWaiting
+		r.exempt = u.maskedByOperator() || waitsForGate || ranOnce || gaveUpWaiting
 	}
 	return r
 }

@@ -360,21 +360,6 @@ func TestChecks(t *testing.T) {
 	})
 }
 
-func TestScriptsInBaselinesOfRelease050(t *testing.T) {
-	h := newHost(t)
-	h.write("/etc/corebox/health.d/list", "#!/bin/sh\ntrue\ntrue")
-	h.write("/etc/corebox/health.d/shop", "#!/bin/sh\nv=1\ntest $v = 1")
-	require.Subset(t, h.capture().Works, map[string]bool{"check list": true, "check shop": false})
-	for worked, want := range map[bool]string{false: kept, true: "ran each line of it alone"} {
-		h = newHost(t)
-		old := h.capture()
-		old.Works["check shop"] = worked
-		h.write("/etc/corebox/health.d/shop", "#!/bin/sh\nv=6\ntest x$v != x6")
-		h.reboot(old)
-		require.Contains(t, h.outcome(), want)
-	}
-}
-
 func TestOutages(t *testing.T) {
 	noQuorum := func(h *host) { h.storeErr = lock.ErrOutage }
 	noRepository := func(h *host) { h.repositoryErr = errors.New("503") }

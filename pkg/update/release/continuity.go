@@ -57,6 +57,9 @@ func (w *workshop) checkSteps(ctx context.Context, next origin, all []step, allo
 		if err != nil {
 			return err
 		}
+		if err := s.checkAges(old.age, now.age); err != nil {
+			return err
+		}
 		if now.rotatedFrom(old) {
 			w.repository.logf("warning: %s has another signer than %s; nodes with Secure Boot install it once they have enrolled db-transition.auth", s.name, s.previous.image.Version)
 		}

@@ -44,6 +44,7 @@ type traits struct {
 	extensions   []string
 	repository   string // the built-in update settings
 	hasRoot      bool   // a trusted TUF root is built in
+	age          age
 }
 
 func readTraits(slotDir string) (t traits, err error) {
@@ -96,6 +97,7 @@ func (t *traits) readRoot(root fs.FS) {
 	}
 	_, err := fs.Stat(root, "usr/lib/corebox/update-root.json")
 	t.hasRoot = err == nil
+	t.age = ageOf(root)
 }
 
 func withoutKernelVersion(name string) string {

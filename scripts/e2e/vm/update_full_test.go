@@ -3,7 +3,6 @@
 package vm_test
 
 import (
-	"path/filepath"
 	"testing"
 
 	"github.com/corebox-os/corebox/scripts/update/lab"
@@ -75,31 +74,4 @@ func TestBrokenReleases(t *testing.T) {
 		n.Blessed("1.0")
 		t.Log(n.Await("updatectl status", "rejected +"+release.version+": .*"+release.reason))
 	}
-}
-
-// TestUpgradeFromRelease upgrades a node that has no updater, and takes it back.
-func TestUpgradeFromRelease(t *testing.T) {
-	t.Parallel()
-	l := lab.New(t, "../../..")
-	n := l.Start(filepath.Join(l.Command("scripts/released", "disk"), "corebox.raw"))
-	bundle := filepath.Join(t.TempDir(), "bundle")
-	l.Add("1.0", "", nil)
-	l.Release("bundle", "1.0", bundle)
-	n.Blessed("0.1.0")
-	n.AddData()
-	n.Copy(filepath.Join(build, "corebox"), "/var/tmp/corebox")
-	n.Copy(bundle, "/var/tmp/bundle")
-	n.Copy(l.Root(), "/var/tmp/root.json")
-	n.Reboot("cd /var/tmp; ./corebox updatectl apply --root root.json --reboot bundle")
-	n.Blessed("1.0")
-	n.CheckData()
-	n.Await("updatectl history", `1\.0 +completed`)
-	n.Run("kvctl put /later written-by-1.0; box create --name later app true")
-
-	n.Reboot("updatectl rollback")
-	n.Blessed("0.1.0")
-	n.CheckData()
-	n.Want("kvctl get /later; box ps -a", "(?s)written-by-1.0.*later")
-	n.Reboot("systemctl reboot")
-	n.Blessed("0.1.0")
 }

@@ -16,9 +16,6 @@ const (
 
 	// KubernetesFile has the ports of `nodectl kubernetes`. It counts only if another file turns the firewall on.
 	KubernetesFile = "/etc/kubernetes/firewall.conf"
-
-	// FallbackFile has the rules that follow sshd, for release 0.8.0, which cannot derive them. It is written, and never read.
-	FallbackFile = Dir + "/generated-for-sshd.conf"
 )
 
 // The limits keep the load at boot short.
@@ -30,7 +27,7 @@ const (
 // IsFile reports whether rules are read from an absolute path.
 func IsFile(name string) bool {
 	isDropIn := path.Dir(name) == Dir && path.Ext(name) == ".conf" && !strings.HasPrefix(path.Base(name), ".")
-	return name == File || isDropIn && name != FallbackFile
+	return name == File || isDropIn && name != LeftoverFile
 }
 
 // A Config is the content of a node's files.

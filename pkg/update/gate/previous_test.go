@@ -1,0 +1,25 @@
+package gate
+
+import (
+	"encoding/json"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+)
+
+func TestAScriptThatWorkedUnderRelease090HasToWork(t *testing.T) {
+	for worked, want := range map[bool]string{false: kept, true: "rejected: check shop: exit status 1"} {
+		h := newHost(t)
+		old := h.capture()
+		old.Works["check shop"], old.Works["script shop"] = false, worked
+		h.write("/etc/corebox/health.d/shop", "#!/bin/sh\nv=6\ntest x$v != x6")
+		h.reboot(old)
+		wantOutcome(t, h, want)
+	}
+}
+
+func TestABaselineHasTheFlagsOfRelease090(t *testing.T) {
+	text, err := json.Marshal(newHost(t).capture())
+	require.NoError(t, err)
+	require.Contains(t, string(text), `"reached":true,"cardsOnly":true`)
+}
