@@ -37,7 +37,7 @@ func (p *pinner) exported(name string, blobs []project.Blob, config *v1.Config) 
 }
 
 // inspect returns the config of an image. It also returns the blobs that save would, if the engine runs on a node and serves
-// them one by one. The engine of release 0.6.0 does not.
+// them one by one.
 func (p *pinner) inspect(ctx context.Context, name string) (*v1.Config, []project.Blob, error) {
 	if p.request.Builder == "" {
 		config, err := p.configInEngine(ctx, name)

@@ -96,7 +96,7 @@ func (d *draft) takeTasks() error {
 	return nil
 }
 
-// takeJob leaves the service no container, so that neither a turn nor a node of release 0.4.0 runs it.
+// takeJob leaves the service no container, so that no turn runs it.
 func (d *draft) takeJob(schedule string) error {
 	timing, err := readTiming(schedule, d.setting(timezoneKey), d.setting(timeoutKey))
 	if err != nil {

@@ -10,7 +10,7 @@ import (
 
 // This file decides whether backups that may be hourly are. See docs/adr/0178-hourly-backups.md.
 
-// Hourly is the schedule of those backups. Their records have the daily schedule, which release 0.7.0 follows.
+// Hourly is the schedule of those backups. Their records have the daily schedule.
 const Hourly = "hourly"
 
 const (
@@ -24,7 +24,7 @@ const (
 	yieldGrace = 2 * time.Hour
 )
 
-// A Cost is what a service's backup would cost each hour. Release 0.7.0 records none.
+// A Cost is what a service's backup would cost each hour.
 type Cost struct {
 	Stops bool `json:"stops,omitempty"` // also if the backup has then failed
 	// Time has no first upload, daily dump, check, trial or wait for another backup.

@@ -49,12 +49,12 @@ type Record struct {
 	isHourly bool // see Paced
 	isQueued bool // its next run waits for other groups
 
-	// Release 0.7.0 has recorded none of the rest.
+	// A stored record may lack the rest.
 
 	Upkeep  Upkeep    `json:"upkeep,omitzero"`  // of the repository of the last backup
 	Expired time.Time `json:"expired,omitzero"` // when retention was last applied to the service's snapshots there
 
-	// Restored is set from a restore until the next backup. Release 0.8.0 drops it.
+	// Restored is set from a restore until the next backup.
 	Restored *backupset.Origin `json:"restored,omitempty"`
 }
 
@@ -65,21 +65,21 @@ type Saved struct {
 	Node     string    `json:"node,omitempty"`
 	Snapshot time.Time `json:"snapshot,omitzero"`
 	Point    string    `json:"point,omitempty"` // see transfer.PointTag
-	// Data has the DataID of each volume and directory that it covers. Release 0.5.0 has recorded none.
+	// Data has the DataID of each volume and directory that it covers. A stored record may have none.
 	Data []uint32 `json:"data,omitempty"`
-	// Repository is the DataID of no name. Release 0.6.0 has recorded none.
+	// Repository is the DataID of no name. A stored record may have none.
 	Repository uint32 `json:"repository,omitempty"`
 
-	// Release 0.6.0 has recorded none of the rest.
+	// A stored record may lack the rest.
 
 	Method     string        `json:"method,omitempty"`  // that the node has chosen; it completes the sentence "it was saved ..."
 	HasStopped bool          `json:"stopped,omitempty"` // that method stops the service
 	Took       time.Duration `json:"took,omitempty"`    // with the group's other backups of that run on the node
 
-	// Added is how many bytes it has added to the repository, with its dump. Release 0.7.0 has recorded none.
+	// Added is how many bytes it has added to the repository, with its dump. A stored record may have none.
 	Added int64 `json:"added,omitempty"`
 
-	Backup backupset.ID `json:"backup,omitzero"` // release 0.8.0 has recorded none
+	Backup backupset.ID `json:"backup,omitzero"` // a stored record may have none
 }
 
 // SetData records the repository of the backup, and the names of the places that it has.
@@ -88,23 +88,6 @@ func (s *Saved) SetData(repository string, names []string) {
 	for _, name := range slices.Compact(slices.Sorted(slices.Values(names))) {
 		s.Data = append(s.Data, DataID(name, repository))
 	}
-}
-
-// Has reports whether the backup is in a repository, and has a place. For a record of release 0.5.0, which does not
-// say, it goes by the places that the service declares.
-func (s Saved) Has(repository, name string, declared []string) bool {
-	if len(s.Data) == 0 && s.Repository == 0 {
-		return slices.Contains(declared, name) && !slices.Contains(s.LeftOut, name)
-	}
-	return slices.Contains(s.Data, DataID(name, repository)) && !slices.Contains(s.LeftOut, name)
-}
-
-// IsIn reports whether the backup is in a repository. A record of an earlier release tells that only by the declared places.
-func (s Saved) IsIn(repository string, declared []string) bool {
-	if s.Repository != 0 {
-		return s.Repository == DataID("", repository)
-	}
-	return len(s.Data) == 0 || slices.ContainsFunc(declared, func(name string) bool { return slices.Contains(s.Data, DataID(name, repository)) })
 }
 
 // Shrinkage begins the Warning about data that has shrunk.

@@ -16,14 +16,14 @@ import (
 const AppendOnly = "the destination refuses to delete, so the expired snapshots stay until you run 'appctl backups DESTINATION --expire' with credentials that may"
 
 // An Upkeep is what the backups know of a repository. Each service that uses the repository records a copy, and
-// LatestUpkeep says which copy counts. Release 0.7.0 drops it from a record, after which all upkeep is due.
+// LatestUpkeep says which copy counts. Without any, all upkeep is due.
 type Upkeep struct {
 	ID     uint32 `json:"id"`     // of the repository. A directory has another on each node
 	Serial int64  `json:"serial"` // is higher after each run of backups
 
 	Checked time.Time `json:"checked,omitzero"` // when it last passed its check; zero since damage was found
 	Pruned  time.Time `json:"pruned,omitzero"`
-	// KeepsExpired says that the destination has refused the last deletion. Release 0.8.0 drops it.
+	// KeepsExpired says that the destination has refused the last deletion.
 	KeepsExpired bool `json:"keepsExpired,omitempty"`
 
 	// Size is how many bytes its data takes at the destination: the last measurement, and all uploads since.

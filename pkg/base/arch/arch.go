@@ -11,7 +11,7 @@ import (
 )
 
 // An Arch is an architecture as systemd spells it, in os-release and in a platform. The methods
-// treat the zero value as AMD64, which was the only one before 0.3.0.
+// treat the zero value as AMD64.
 type Arch string
 
 // The architectures.

@@ -34,7 +34,7 @@ type field struct {
 
 const weekdayNames = "sun mon tue wed thu fri sat"
 
-// Normalize returns the text to store for a schedule. Release 0.6.0 reads a range that ends on Sunday only as mon-7.
+// Normalize returns the text to store for a schedule. It writes a range that ends on Sunday as mon-7. Digests cover that text.
 func Normalize(text string) string {
 	return regexp.MustCompile(`(?i)\b(mon|tue|wed|thu|fri|sat|[1-6])-sun\b`).ReplaceAllString(text, "$1-7")
 }

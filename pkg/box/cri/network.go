@@ -28,18 +28,6 @@ func (s *Server) podNetwork() (*libcni.NetworkConfigList, error) {
 
 var errNoNetwork = errors.New("no CNI configuration")
 
-// hasBridgePods reports whether the node runs its pods without a CNI, as versions before 0.3.0
-// did by default. An update must not take such a node out of service.
-func (s *Server) hasBridgePods() bool {
-	for _, c := range s.Engine.List() {
-		r := c.Record()
-		if r.More.Pause && !r.More.Outside && !r.Host.NetworkMode.IsHost() {
-			return true
-		}
-	}
-	return false
-}
-
 // mapsPorts reports whether a plugin takes care of host ports. If none does, the engine does.
 func mapsPorts(list *libcni.NetworkConfigList) bool {
 	return slices.ContainsFunc(list.Plugins, func(p *libcni.PluginConfig) bool { return p.Network.Capabilities["portMappings"] })

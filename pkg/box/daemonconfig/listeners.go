@@ -67,7 +67,7 @@ func (t *TLS) server() (*tls.Config, error) {
 }
 
 // hosts completes the addresses of a daemon.json as dockerd does. Above all, tcp://:2375 is on
-// loopback there, whereas the flag has meant all interfaces since version 0.1.0.
+// loopback there, whereas the flag means all interfaces.
 func hosts() decoder {
 	return decodeAs("a list of strings", func(addresses []string) []string {
 		for i, address := range addresses {
@@ -110,7 +110,7 @@ func (c *Config) addHost(address string) error {
 }
 
 // settleTLS follows dockerd, where tlsverify enables TLS whatever its value, and defaults to the value of tls.
-// Only the flag --tls does not verify by itself, as in version 0.1.0.
+// Only the flag --tls does not verify by itself.
 func (c *Config) settleTLS() {
 	if t := &c.TLS; t.verifyGiven {
 		t.Enabled = true

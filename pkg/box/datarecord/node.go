@@ -5,10 +5,8 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
-	"maps"
 	"os"
 	"path/filepath"
-	"slices"
 
 	"github.com/corebox-os/corebox/pkg/box/projectdir"
 )
@@ -23,19 +21,8 @@ const (
 // A File is a service's record as its node stores it.
 type File struct {
 	Record Service `json:"record,omitzero"`
-	// Disks has the mount point of each path on a disk of its own. Release 0.8.0 knows only this key, and drops the other.
+	// Disks has the mount point of each path on a disk of its own. A stored file may have only this key.
 	Disks map[string]string `json:"disks,omitempty"`
-}
-
-// Service returns the record, also of a file that release 0.8.0 has written.
-func (f File) Service() Service {
-	if len(f.Record.Places) > 0 {
-		return f.Record
-	}
-	for _, path := range slices.Sorted(maps.Keys(f.Disks)) {
-		f.Record.Places = append(f.Record.Places, Entry{Name: path, Path: path, MountPoint: f.Disks[path], State: Present})
-	}
-	return f.Record
 }
 
 // ReadDebts returns nil for a node whose cluster has none.

@@ -34,19 +34,19 @@ type Record struct {
 	Args     []string                        // program and arguments
 
 	// Anonymous lists the destinations of the unnamed volumes that Host does not show: those of
-	// Config.Volumes, and those of other containers. Releases up to 0.4.0 did not record it.
+	// Config.Volumes, and those of other containers. A stored record may lack it.
 	Anonymous []string `json:",omitempty"`
 
 	// Bound lists the volumes into whose directories its bind mounts have led. They need not exist.
-	// Releases up to 0.5.0 did not record it; BindsReviewed says that it is complete.
+	// BindsReviewed says that it is complete.
 	Bound         []string `json:",omitempty"`
 	BindsReviewed bool     `json:",omitempty"`
 
-	// Filled says that its volumes got the image's files when it was created. Releases up to 0.4.0
-	// filled them at each start.
+	// Filled says that its volumes got the image's files when it was created. Otherwise they
+	// are filled at each start.
 	Filled bool `json:",omitempty"`
 
-	// DefaultProfile is false for containers of 0.3.0 and before, which stay without AppArmor.
+	// DefaultProfile is set for each new container. A stored one without it stays without AppArmor.
 	DefaultProfile bool `json:",omitempty"`
 
 	Status     container.ContainerState

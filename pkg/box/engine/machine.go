@@ -124,7 +124,7 @@ func (e *Engine) Pressure(r *Record) map[string]runtime.Pressure {
 }
 
 // cgroup returns a container's cgroup. Unless it has a parent of its own, that is named as under dockerd,
-// because Netdata and others find containers by it. Releases up to 0.4.0 named it by the ID alone.
+// because Netdata and others find containers by it. One that exists under the ID alone keeps that name.
 func (e *Engine) cgroup(r *Record) string {
 	plain := path.Join("/", cmp.Or(r.Host.CgroupParent, e.config.Cgroup), r.ID)
 	if rehearsal.IsOn("/") && !cgroupExists(plain) {

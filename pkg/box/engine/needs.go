@@ -75,13 +75,3 @@ func deleteNeeds(tx *bbolt.Tx, id string) error {
 	}
 	return nil
 }
-
-// renewNeeds covers the containers that an earlier release has created or changed.
-func (e *Engine) renewNeeds(tx *bbolt.Tx) error {
-	for _, c := range e.List() {
-		if err := putNeeds(tx, new(c.Record())); err != nil {
-			return err
-		}
-	}
-	return nil
-}

@@ -3,6 +3,8 @@ package engine
 import (
 	"context"
 	"sync"
+
+	"go.etcd.io/bbolt"
 )
 
 // reviewOldBinds reviews the containers of earlier releases. Their paths may be on a file server
@@ -20,4 +22,14 @@ func (e *Engine) reviewOldBinds() {
 		cancel()
 	}()
 	<-ctx.Done()
+}
+
+// renewNeeds covers the containers that an earlier release has created or changed.
+func (e *Engine) renewNeeds(tx *bbolt.Tx) error {
+	for _, c := range e.List() {
+		if err := putNeeds(tx, new(c.Record())); err != nil {
+			return err
+		}
+	}
+	return nil
 }

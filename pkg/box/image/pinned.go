@@ -23,8 +23,8 @@ func Caching(ctx context.Context) context.Context {
 func isCaching(ctx context.Context) bool { return ctx.Value(cachingKey{}) != nil }
 
 // Pinned reports whether a garbage collector must leave the image alone. Only one that was never
-// added or tagged outside of Caching is not pinned. Releases before 0.4.0 did not record that, so
-// their images are pinned unless a registry is known to have them under each of their names.
+// added or tagged outside of Caching is not pinned. A stored image may lack that mark, so
+// it is also pinned unless a registry is known to have it under each of its names.
 func (i *Image) Pinned() bool {
 	if i.pinned || len(i.Digests) == 0 {
 		return true

@@ -10,7 +10,7 @@ import (
 )
 
 // DefaultTimeout is how long a receiver may be silent before the sender gives up. A receiver
-// sends keepalives while it works. Version 0.1.0 does not, and is therefore never timed out.
+// sends keepalives while it works. The time counts from the first of them.
 const DefaultTimeout = 15 * time.Second
 
 // keepalives is how many are sent in one timeout.

@@ -63,7 +63,7 @@ type take struct {
 
 	Processes *v1.Hash `json:",omitempty"` // as criu has saved them; nil when it starts from its beginning
 
-	// Run replaces the offer's: the container may have started or stopped since. Version 0.1.0 omits it.
+	// Run replaces the offer's: the container may have started or stopped since.
 	Run *bool `json:",omitempty"`
 }
 

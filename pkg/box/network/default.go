@@ -15,8 +15,8 @@ import (
 	"github.com/corebox-os/corebox/pkg/box/internal/recorddb"
 )
 
-// The names of a default bridge that boxd manages. Releases up to 0.4.0 had only the second, and a
-// data root keeps the name that it has, because firewall rules may refer to it.
+// The names of a default bridge that boxd manages. A new data root gets the first. An existing
+// one keeps the name that it has, because firewall rules may refer to it.
 const dockerBridge, boxBridge = "docker0", "box0"
 
 func isOwnBridge(name string) bool { return name == "" || name == dockerBridge || name == boxBridge }

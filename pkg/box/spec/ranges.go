@@ -8,7 +8,7 @@ import (
 )
 
 // checkRanges refuses the limits that dockerd refuses for a new container. It is not part of
-// Resources, because containers that version 0.1.0 has accepted must still start.
+// Resources, because stored containers with such limits must still start.
 func checkRanges(r *container.Resources) error {
 	const shortest, longest = 1000, 1000_000 // microseconds
 	switch {

@@ -24,7 +24,7 @@ type Credential struct {
 	Expires time.Time   `json:"expires"`
 	CA      string      `json:"ca"`               // the signer's fingerprint
 	Status  string      `json:"status,omitempty"` // set by Review, and not stored
-	// Lifetime is that of the first certificate. Releases before 0.6.0 have not recorded it.
+	// Lifetime is that of the first certificate. A stored record may lack it.
 	Lifetime time.Duration `json:"lifetime,omitempty"`
 	// Renewal is how long a renewed certificate lasts. It is zero until the first renewal.
 	Renewal time.Duration `json:"renewal,omitempty"`

@@ -26,7 +26,7 @@ type Exposure struct {
 	Nodes []string
 	// Dependents name the credentials that do not renew themselves, and would end with that CA.
 	Dependents []string
-	// IsUnrecorded says that a replica has left without a rotation, as under release 0.8.0, so its name is unknown.
+	// IsUnrecorded says that a replica has left without a rotation, so its name is unknown.
 	IsUnrecorded bool
 }
 

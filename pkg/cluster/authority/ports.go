@@ -23,7 +23,7 @@ import (
 // A Route is how the holder of credentials reaches the cluster.
 type Route string
 
-// The routes. Release 0.8.0 has recorded none.
+// The routes. Stored credentials may have none.
 const (
 	Direct  Route = "direct" // through the cluster's ports
 	OverSSH Route = "ssh"    // only through a context's SSH login

@@ -22,14 +22,6 @@ type Testimony struct {
 	CA    *pki.CA // the signer; nil for a watcher
 }
 
-// sealed completes a trust that 0.2.0 has written.
-func (t Testimony) sealed() (_ Testimony, err error) {
-	if t.Trust.Seal == nil && t.CA != nil {
-		t.Trust, err = trust.Seal(t.Trust, t.CA)
-	}
-	return t, err
-}
-
 // Merge returns stored with everything that known adds to it, and whether there was any. The
 // caller must have reason to believe known. If that has replaced the signer but lacks the
 // successor's key, the result has a new CA.
@@ -231,11 +223,6 @@ func (a Authority) succeed(s *snapshot, c *change, n, heir registry.Node) {
 		// The store has renewed every lease, so a dead node would show as healthy. A live one reports the new trust, and so registers again.
 		c.delete(layout.Live + n.Name)
 	}
-}
-
-// lost also knows the records of 0.3.0, which have only the reservation.
-func (s *snapshot) lost(n registry.Node) bool {
-	return n.Lost || s.settings.Reserved[n.Name] == registry.Lost
 }
 
 func (s *snapshot) reserve(name string, why registry.Reservation) {

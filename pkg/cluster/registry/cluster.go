@@ -21,7 +21,7 @@ type Settings struct {
 	Reserved map[string]Reservation `json:"reserved,omitempty"`
 	// ReapAfter is how long a watcher may be down before it is removed; zero is for ever.
 	ReapAfter time.Duration `json:"reapAfter,omitempty"`
-	// TunnelOff says that the nodes do not encrypt their traffic to each other. Release 0.7.0 drops it when it writes the settings.
+	// TunnelOff says that the nodes do not encrypt their traffic to each other.
 	TunnelOff bool `json:"tunnelOff,omitempty"`
 	// TakenOver is when the store was last restored or recovered. Time before that does not count as down.
 	TakenOver time.Time `json:"takenOver,omitzero"`
@@ -77,7 +77,7 @@ type Trust struct {
 	Lockout int64 `json:"lockout,omitempty"`
 	// Seats has the last promotion or demotion of each node that had one, by Node.SeatKey.
 	Seats map[string]SeatChange `json:"seats,omitempty"`
-	// Seal is nil if 0.2.0 made the last change.
+	// Seal may be nil in a stored trust. The next replica that sees that adds it.
 	Seal *Seal `json:"seal,omitempty"`
 }
 

@@ -245,7 +245,7 @@ func (l Login) survey(ctx context.Context, q query) (f facts, err error) {
 	text, _ := json.Marshal(q) // no field can fail
 	output, err := l.helper(ctx, bytes.NewReader(text), "survey")
 	if err != nil {
-		return f, fmt.Errorf("cannot survey it, which needs an image of release 0.8.0 or later: %w", err)
+		return f, fmt.Errorf("cannot survey it: %w", err)
 	}
 	err = json.Unmarshal(lastLine(output), &f)
 	return f, err

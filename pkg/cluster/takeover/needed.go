@@ -43,6 +43,9 @@ func (i *Installation) checkBackups(old Login, keeps func(repository string) err
 	return hostname, nil
 }
 
+// errOldImage says that the installer of an image has left a part of the survey out.
+var errOldImage = errors.New("cannot survey it, because the image is too old; build a new one with 'make install'")
+
 // keeps takes a repository as restic does, and the host that the operator has named.
 func (o order) keeps(ctx context.Context, old Login, host, repository string) error {
 	if !path.IsAbs(repository) {
@@ -53,7 +56,7 @@ func (o order) keeps(ctx context.Context, old Login, host, repository string) er
 		return err
 	}
 	if f.Needed.Path == "" {
-		return errors.New("a recovery needs an image of release 0.8.0 or later")
+		return errOldImage
 	}
 	return o.checkNeeded(repository, f.Needed)
 }

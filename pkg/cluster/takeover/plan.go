@@ -49,7 +49,7 @@ type facts struct {
 	Vendor      string // of the server, by SMBIOS
 	NetworkBoot bool   // UEFI has started it from the network
 
-	Needed location // of the query's. The installers before 0.8.0 lack it
+	Needed location // of the query's
 }
 
 type disk struct {

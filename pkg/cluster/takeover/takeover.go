@@ -180,7 +180,7 @@ func (i *Installation) load(ctx context.Context, old Login) (o order, err error)
 		return o, err
 	}
 	if f.NoKexec == "" && !f.IsComplete { // the plan would not know what it erases
-		return o, errors.New("cannot survey it, which needs an image of release 0.8.0 or later")
+		return o, errOldImage
 	}
 	o, err = i.plan(old, f, image.needs)
 	if err == nil && i.Fits != nil {

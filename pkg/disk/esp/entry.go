@@ -22,7 +22,7 @@ const Tries = 3
 // Folder is where the images stand, from the root of the partition.
 const Folder = "EFI/Linux"
 
-// An Entry is a unified kernel image on the ESP: `corebox_0.2.0+2-1.efi` is version 0.2.0
+// An Entry is a unified kernel image on the ESP: `corebox_1.2.0+2-1.efi` is version 1.2.0
 // with two tries left and one done.
 type Entry struct {
 	Version string

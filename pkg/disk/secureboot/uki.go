@@ -56,7 +56,7 @@ func (k *Keys) prepareUKI(image []byte, o SignOptions) ([]byte, error) {
 		return nil, err
 	}
 	if !slices.Contains(strings.Split(string(find(parts.sections, ".osrel")), "\n"), Supported) {
-		return nil, errors.New("it is not one of corebox 0.3.0 or later, and would obey unsigned kernel arguments")
+		return nil, errors.New("it is not one of a current corebox, and would obey unsigned kernel arguments")
 	}
 	sections := slices.DeleteFunc(parts.sections, func(s uki.Section) bool { return s.Name == ".pcrsig" || s.Name == ".pcrpkey" })
 	for i, s := range sections {

@@ -91,7 +91,7 @@ func TestSignUKI(t *testing.T) {
 func TestSignUKIRefuses(t *testing.T) {
 	o, r := newOwner(t, secureboot.KeyOptions{}), newRelease(t)
 	_, err := o.SignUKI(bytes.Replace(r.UKI, []byte("COREBOX_SECURE"), []byte("ANOTHER_SECURE"), 1), secureboot.SignOptions{})
-	wantError(t, err, "0.3.0 or later")
+	wantError(t, err, "not one of a current corebox")
 	_, err = o.SignUKI(bytes.Replace(r.UKI, []byte(".cmdline"), []byte(".another"), 1), secureboot.SignOptions{})
 	wantError(t, err, "no command line")
 	_, err = o.SignUKI(r.Loader, secureboot.SignOptions{})

@@ -75,7 +75,7 @@ func (w *damageWatch) check(ctx context.Context) error {
 		w.noteForeignAlarm()
 		return w.lower(ctx)
 	}
-	if w.hasAlarm(etcdserverpb.AlarmType_CORRUPT) && !w.isForeign { // release 0.5.0 wrote no alarmFile
+	if w.hasAlarm(etcdserverpb.AlarmType_CORRUPT) && !w.isForeign { // a stored alarm may have no alarmFile
 		w.own()
 	}
 	if !w.sole.Load() {

@@ -24,7 +24,7 @@ type identity struct {
 	Restored bool `json:"restored,omitempty"`
 	// Peers are who to talk to until the log tells.
 	Peers []cluster.Member `json:"peers,omitempty"`
-	// Sum is checksum's result in the file. Release 0.4.0 wrote none.
+	// Sum is checksum's result in the file. A stored file may have none.
 	Sum uint32 `json:"sum,omitempty"`
 }
 

@@ -66,7 +66,7 @@ func (s *Server) reserveSpace(bytes int64) error {
 	return fmt.Errorf("%w: free %s in %s", err, size.Human(uint64(missing-kept)), s.config.Dir)
 }
 
-// spaceForSnapshot returns joinRequest.Space. Release 0.5.0 ignores that, so it fails if not even a
+// spaceForSnapshot returns joinRequest.Space. It fails if not even a
 // database of the member's own size would fit.
 func (s *Server) spaceForSnapshot() (int64, error) {
 	free, _, err := s.config.disk(s.config.Dir)

@@ -85,7 +85,7 @@ func (s *Server) firstLabelled(stored uint64) uint64 {
 // loadLabels puts those entries of the log into the tail that the database has applied and labelled.
 func (s *Server) loadLabels(entries []*raftpb.Entry) error {
 	s.labels = nil
-	var foreign bool // left by a restore of release 0.4.0
+	var foreign bool // labels of another cluster, which a restore has left
 	err := s.backend.Each(backend.Labels, func(key, value []byte) error {
 		if len(key) != 8 || len(value) < 8 {
 			return nil

@@ -62,7 +62,7 @@ func Save(ctx context.Context, store clientv3.Maintenance, path string) (version
 func TakeBackup(ctx context.Context, client *clientv3.Client) (revision int64, err error) {
 	revision, err = backuppb.Take(ctx, client.ActiveConnection())
 	if status.Code(err) == codes.Unimplemented {
-		return 0, errors.New("cannot take a backup: the member is etcd, or a kvd before 0.4.0")
+		return 0, errors.New("cannot take a backup: the member has no such call, and may be etcd")
 	}
 	if err != nil {
 		return 0, errors.New(status.Convert(err).Message())

@@ -1,5 +1,4 @@
 package layout
 
-// Escrow + NODE has the key of a node's encrypted STATE. It lies below Secrets so that replicas of
-// release 0.2.0 hide it too.
+// Escrow + NODE has the key of a node's encrypted STATE. It lies below Secrets so that no node can read it.
 const Escrow = Secrets + "escrow/"

@@ -38,7 +38,7 @@ type Instance struct {
 	Addresses []netip.Addr `json:"addresses"`
 	Port      uint16       `json:"port"`
 	Protocol  Protocol     `json:"protocol"`
-	// Target is the port inside a container of Compose. Release 0.5.0 leaves it out.
+	// Target is the port inside a container of Compose.
 	Target uint16 `json:"target,omitempty"`
 }
 

@@ -4,7 +4,7 @@ package change
 
 import "encoding/json"
 
-// A logged change is an entry of the undo log. Releases up to 0.4.0 neither write nor read Written.
+// A logged change is an entry of the undo log. A stored entry may lack Written.
 type logged struct {
 	Change
 	Written string `json:"written,omitempty"` // the fingerprint of New

@@ -8,7 +8,6 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
-	"io/fs"
 	"os"
 	"path"
 	"slices"
@@ -149,19 +148,6 @@ func (b *boot) noteUse(data source.Data) {
 	if err := atomicfile.Write(b.path(usedFile), nil, 0o600); err != nil {
 		b.logf("warning: %v", err)
 	}
-}
-
-// hadLogins reports whether an earlier boot has admitted anybody. Releases before 0.3.0 leave no
-// usedFile, so it also looks for keys beside an sshd that has run. Call it BEFORE this boot stores keys.
-func (n *Node) hadLogins() bool {
-	has := func(pattern string) bool {
-		found, _ := fs.Glob(n.Host.Root, pattern) // the patterns are valid
-		return len(found) > 0
-	}
-	if !has("var/lib/corebox/ssh/ssh_host_*_key") {
-		return n.exists(usedFile)
-	}
-	return n.exists(usedFile) || n.reachable() || has("var/home/*/.ssh/authorized_keys") || has("var/root/.ssh/authorized_keys")
 }
 
 // checkEncryption refuses to apply a config that would take a plain STATE for an encrypted one.

@@ -65,7 +65,7 @@ func (m machine) compare(other machine) (same, known bool) {
 // onOwnMachine compares this machine with the one that the node has got its identity on.
 func (n *Node) onOwnMachine() (same, known bool) {
 	var earlier machine
-	text, _ := os.ReadFile(n.path(machineFile)) // 0.4.0 has stored none
+	text, _ := os.ReadFile(n.path(machineFile)) // it may be missing
 	_ = json.Unmarshal(text, &earlier)          // what cannot be read is not known
 	return earlier.compare(n.machine())
 }

@@ -47,7 +47,7 @@ type offer struct {
 	Failed []grant `json:"failed,omitempty"`
 }
 
-// offer returns the zero value if none is stored, as after a first boot with 0.4.0.
+// offer returns the zero value if none is stored.
 func (n *Node) offer() (o offer, file change.Entry, err error) {
 	file, err = n.tree().Lookup(offerFile)
 	if err != nil || file.Kind == change.Absent {

@@ -18,7 +18,6 @@ import (
 	"github.com/corebox-os/corebox/pkg/node/change"
 	"github.com/corebox-os/corebox/pkg/node/config"
 	"github.com/corebox-os/corebox/pkg/node/config/document"
-	"github.com/corebox-os/corebox/pkg/node/internal/network"
 	"github.com/corebox-os/corebox/pkg/node/plan"
 	"github.com/corebox-os/corebox/pkg/node/source"
 )
@@ -44,28 +43,6 @@ type refusedOffer struct{}
 
 func (refusedOffer) Error() string { return "the config has errors" }
 func (refusedOffer) Unwrap() error { return ErrRefused }
-
-// adoptOffer takes the platform's present offer as the one that the node has, and applies nothing.
-// A first boot with 0.4.0 has stored none.
-func (b *boot) adoptOffer(ctx context.Context, data source.Data, files []network.File) error {
-	own, _, err := b.applied()
-	if err != nil {
-		return err
-	}
-	d, c, record := b.document(data), new(config.Config), plan.Record{}
-	if len(bytes.TrimSpace(d.Text)) > 0 {
-		c, b.usesAddress = b.loadNotingAddress(ctx, d, &b.report)
-		// Only what the config would write matters here, not whether the node would accept that.
-		record = plan.Make(c, plan.Node{System: system{b.tree()}}, new(document.Report)).Record
-	}
-	if b.report.Failed() {
-		return ErrRefused
-	}
-	if bytes.Equal(own.Document, d.Text) {
-		record = own.Record
-	}
-	return b.recordOffer(data, files, d, c, record)
-}
 
 func (b *boot) newRefresh(data source.Data) (r *refresh, err error) {
 	r = &refresh{boot: b, data: data}

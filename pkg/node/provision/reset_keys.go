@@ -110,7 +110,7 @@ func (n *Node) givenKeys() ([]string, error) {
 		return nil, err
 	}
 	grants := slices.Concat(offered.grants(), configGrants(n.appliedConfig()))
-	if given == nil && n.Host.Drives != nil { // release 0.8.0 has recorded none, but the installer's seed never changes
+	if given == nil && n.Host.Drives != nil { // none are recorded, but the installer's seed never changes
 		seed, err := n.Host.Drives()
 		if err != nil {
 			n.logf("warning: SSH keys of the installation may come back, because they cannot be read: %v", err)

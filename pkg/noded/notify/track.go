@@ -28,7 +28,7 @@ type told struct {
 	Ended    bool   `json:"ended,omitempty"`
 	Relapses int    `json:"relapses,omitempty"`
 	Stage    int    `json:"stage,omitempty"`
-	// Scope is empty in a record of release 0.6.0. Then anything that the node cannot see keeps the problem open.
+	// Scope may be empty in a stored record. Then anything that the node cannot see keeps the problem open.
 	Scope     finding.Scope `json:"scope,omitzero"`
 	Service   string        `json:"service,omitempty"`
 	Container string        `json:"container,omitempty"`

@@ -11,7 +11,7 @@ import (
 )
 
 // mark makes layout.NoAlerts agree with the settings. Configure does that too, but a new cluster has no
-// settings, and release 0.8.0 changes them without the mark. Damaged settings and a rehearsal have warnings of their own.
+// settings, and stored ones may lack the mark. Damaged settings and a rehearsal have warnings of their own.
 func (n *notifier) mark(ctx context.Context, s stored) {
 	if n.markedAt != nil && *n.markedAt == s.settingsRevision {
 		return

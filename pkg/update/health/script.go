@@ -9,8 +9,8 @@ import (
 	"mvdan.cc/sh/v3/syntax"
 )
 
-// This file joins the lines of a check that depend on each other. Release 0.5.0 runs each in a shell
-// of its own, even after "#!". So a line that fails must fail the check, wherever it stands.
+// This file joins the lines of a check that depend on each other. A file may count on each line being
+// judged by itself, even after "#!". So a line that fails must fail the check, wherever it stands.
 
 // wholeCommand returns one command for a file, or "" if its lines are independent.
 func wholeCommand(file, text string, lines []string) string {

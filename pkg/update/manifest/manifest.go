@@ -32,8 +32,7 @@ const (
 type Manifest struct {
 	Format   int       `json:"format"`
 	Releases []Release `json:"releases"` // of DefaultPlatform only
-	// OtherPlatforms is a field of its own because nodes before 0.3.0 know no platforms, and
-	// would install anything in Releases.
+	// OtherPlatforms has the releases of the rest. Signed manifests have this form.
 	OtherPlatforms map[Platform][]Release `json:"otherPlatforms,omitempty"`
 	Pruned         []Pruned               `json:"pruned,omitempty"`
 	Site           string                 `json:"site,omitempty"` // the URL of the download page, if there is one

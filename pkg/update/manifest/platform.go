@@ -62,7 +62,7 @@ func (p Platform) Flavor() string {
 }
 
 // Signed is where a repository lists the releases of p that it also has with a signature for
-// Secure Boot. Nodes before 0.4.0 take it for another flavor, and ignore it.
+// Secure Boot.
 func (p Platform) Signed() Platform { return p.Unsigned() + signedSuffix }
 
 // Unsigned undoes Signed.

@@ -55,7 +55,7 @@ func (b bucket) prepare(_ context.Context, c change) (applier, error) {
 }
 
 // put makes the writes of metadata conditional. Where the store heeds that, it also stops a request
-// that outlasts the lock, and one that meets a publisher from before 0.5.0, which takes no lock.
+// that outlasts the lock.
 func (b bucket) put(ctx context.Context, c change, f file, base []byte) error {
 	if c.creates(f.name) {
 		return b.putIf(ctx, f, "")

@@ -26,7 +26,7 @@ func (r *Repository) Bundle(version, file string) (expires time.Time, err error)
 }
 
 // BundleFrom is Bundle with the delta from a root hash in place of the full payload. Only a node that runs
-// that root accepts it, and none of release 0.6.0 or earlier.
+// that root accepts it.
 func (r *Repository) BundleFrom(rootHash, version, file string) (expires time.Time, err error) {
 	s, err := r.loadUnlessStale()
 	if err != nil {

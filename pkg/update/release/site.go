@@ -75,7 +75,7 @@ func (r *Repository) CheckSiteFiles() error {
 	return nil
 }
 
-// isForeign recognizes the page and the script by siteMark, or by a line that 0.4.0 has written.
+// isForeign recognizes the page and the script by siteMark, or by a line that those without the mark have.
 func (r *Repository) isForeign(name string, content []byte) bool {
 	switch {
 	case content == nil, bytes.Contains(content, []byte(siteMark)):

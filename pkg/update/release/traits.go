@@ -62,7 +62,7 @@ func readTraits(slotDir string) (t traits, err error) {
 	})
 	t.signer = signerOf(kernel)
 	t.policyKey, _ = uki.Read(bytes.NewReader(kernel), ".pcrpkey") // only signing adds it
-	loader, _ := os.ReadFile(filepath.Join(slotDir, "loader.efi")) // 0.1.0 has none
+	loader, _ := os.ReadFile(filepath.Join(slotDir, "loader.efi")) // not every slot has one
 	t.loaderSigned = signerOf(loader) != nil
 
 	image, err := os.Open(filepath.Join(slotDir, "root.erofs"))

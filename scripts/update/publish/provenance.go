@@ -47,7 +47,7 @@ type parameters struct {
 	Extra    string            `json:"extra,omitempty"`
 	Go       string            `json:"go"`
 	Modules  []string          `json:"modules,omitempty"` // updates beyond the commit's go.mod, as PATH@VERSION
-	// SourceDate is the day of corebox's source that the image names. Releases up to 0.6.0 have none.
+	// SourceDate is the day of corebox's source that the image names. A stored record may have none.
 	SourceDate string `json:"sourceDate,omitempty"`
 }
 

@@ -14,7 +14,7 @@ import (
 
 // A Backup is the snapshots of one run in one repository. Each node that took part has written a record of its own.
 type Backup struct {
-	Number       int // 0 if release 0.8.0 or an earlier one has made it
+	Number       int // 0 if its snapshots have none
 	Cluster, Run string
 	// Time is that of its earliest snapshot. It is only a label.
 	Time time.Time
@@ -104,9 +104,6 @@ func Read(listing []transfer.Snapshot, group string) History {
 	}
 	return inOrder(h)
 }
-
-// runOf makes a backup of each snapshot of release 0.5.0, which has recorded no run.
-func runOf(s transfer.Snapshot) string { return cmp.Or(s.Tag(transfer.RunTag), s.Original, s.ID) }
 
 // count moves the snapshots that count from Unfinished to Snapshots.
 func (b *Backup) count() {

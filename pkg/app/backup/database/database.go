@@ -108,14 +108,14 @@ type Description struct {
 	OtherDirs []string `json:"otherDirs,omitempty"`
 	Account   Account  `json:"account,omitzero"`
 
-	// Release 0.7.0 has not recorded the fields below.
+	// A snapshot may lack the fields below.
 
 	// Variables is a hash of the users, passwords and database that the container's variables name.
 	Variables string `json:"variables,omitempty"`
 	// Unlogged names the tables whose rows only a dump has.
 	Unlogged []string `json:"unlogged,omitempty"`
 
-	// NeedsTimeline says that Postgres archives its WAL, so its files need a Branch. Release 0.8.0 has not recorded it.
+	// NeedsTimeline says that Postgres archives its WAL, so its files need a Branch.
 	NeedsTimeline bool `json:"needsTimeline,omitempty"`
 
 	// HasNewPassword says that Verify has set the password of the variables.

@@ -251,7 +251,7 @@ func (b *backup) chooseSeries(request transfer.Backup) string {
 // tags returns the tags of the new snapshot.
 func (b *backup) tags(series string, id backupset.ID) []string {
 	bytes := b.capture.bytes
-	if b.taken.id != "" { // release 0.7.0 compares this with its own dump and the files beside that
+	if b.taken.id != "" { // the dump stands for the server's own files
 		bytes = b.capture.content + b.taken.bytes
 	}
 	tags := []string{

@@ -111,7 +111,7 @@ type Group struct {
 	Passwords map[string][]byte `json:"passwords,omitempty"`
 	// Blobs has the digests of the built images and of the archives of files, sorted.
 	Blobs []string `json:"blobs,omitempty"`
-	// Places has the records of its data. Release 0.8.0 has saved none.
+	// Places has the records of its data. A saved cluster may lack them.
 	Places datarecord.Group `json:"places,omitempty"`
 	// Images has the images from registries, as far as the snapshot has them.
 	Images []Image `json:"images,omitempty"`

@@ -74,7 +74,7 @@ func IsGood(s transfer.Snapshot) bool {
 }
 
 // ErrNone says that there is nothing to choose from.
-var ErrNone = errors.New("the destination has no saved cluster; a cluster saves itself once 'appctl backups' of release 0.8.0 or later has set its destination")
+var ErrNone = errors.New("the destination has no saved cluster; a cluster saves itself once 'appctl backups' has set its destination")
 
 // An AmbiguousError has the newest good snapshot of each cluster that nothing has replaced, with the newest first.
 type AmbiguousError []transfer.Snapshot

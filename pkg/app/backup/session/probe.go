@@ -137,7 +137,7 @@ func probeRepository(ctx context.Context, r *repository.Repository, t *schedule.
 	case err != nil:
 		return err
 	case r.IsMisread:
-		return errors.New("release 0.5.0 has read the password as a number, so plain restic needs that number; see docs/upgrading.md")
+		return errMisread
 	case len(r.Owner.Own(all)) == 0 && len(r.Owner.Complete(all)) > 0 && !wasRestored(r):
 		return fmt.Errorf("the repository has snapshots from another cluster; if the service lacks that data, bring it back with 'appctl restore -p %s %s'", r.Op.Local.Group, r.Service.Name)
 	}

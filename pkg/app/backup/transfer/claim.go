@@ -20,7 +20,7 @@ func ClaimKey(group string) string { return Claims + group }
 // A Claim announces data that is on its way to some nodes.
 type Claim struct {
 	ID string `json:"id"`
-	// Verb and Author say what is going on, to a command that has to wait. Release 0.6.0 stores neither.
+	// Verb and Author say what is going on, to a command that has to wait.
 	Verb   string `json:"verb,omitempty"`
 	Author string `json:"author,omitempty"`
 	// Blobs are the files of the built images that each node may get before a revision gives it their services.

@@ -13,9 +13,9 @@ import (
 // This file bounds the size of a Definition, both when a backup writes it and when a trial or a restore reads it.
 
 const (
-	// maxRecorded bounds the services of a Definition as JSON. Release 0.7.0 reads 64 MiB, with the manifest.
+	// maxRecorded bounds the services of a Definition as JSON.
 	maxRecorded = 60 << 20
-	// maxValue bounds one service as JSON, with the contents of its files, as release 0.7.0 has written it.
+	// maxValue bounds one service as JSON, with the contents of its files.
 	maxValue = 2 * project.MaxFileBytes
 )
 
@@ -83,7 +83,7 @@ func (r *Recorder) largest(matches func(project.Service) bool) int {
 	return found
 }
 
-// ReadDefinition reads the file in a snapshot of a service. Release 0.7.0 has written all files of all services there,
+// ReadDefinition reads the file in a snapshot of a service. A snapshot may have all files of all services there,
 // which can be gigabytes. So it decodes one service at a time, and keeps what a Recorder would have written.
 func ReadDefinition(in io.Reader, service string) (*Definition, error) {
 	r := definitionReader{in: io.LimitedReader{R: in, N: maxValue}, recorder: Recorder{Owner: service}}

@@ -27,7 +27,7 @@ type Snapshot struct {
 	} `json:"summary,omitzero"`
 }
 
-// The beginnings of the other tags. Release 0.5.0 wrote only the first three.
+// The beginnings of the other tags. A snapshot may lack any but the first three.
 const (
 	ClusterTag  = "cluster="
 	ByTag       = "by="
@@ -42,15 +42,13 @@ const (
 	TablesTag   = "tables=" // of a database, if they were counted
 	CopyTag     = "copy="   // only the cluster's backups have it
 
-	// Release 0.7.0 has written none of the next five.
-
 	ServerTag  = "server="   // the engine of a database whose own files it has
 	ContentTag = "content="  // the size of its files, without journals and the files of a database that can have dumps
 	StoredTag  = "stored="   // the size of the files of that database, without journals
 	DumpedTag  = "dumped="   // the size of its dump
 	UsedDump   = "used=dump" // is a whole tag: the trial has passed with the dump, after the files had failed
 
-	// Static is a whole tag, which release 0.7.0 has not written either: the service had only the project's files.
+	// Static is a whole tag: the service had only the project's files.
 	Static = "files=project"
 
 	// restic takes a stream only as a snapshot of its own. That has DumpOfTag in the place of its service's name, and counts
@@ -58,12 +56,12 @@ const (
 	DumpTag   = "dump="
 	DumpOfTag = "dump-of="
 
-	// KeysTag has the number of keys without an expiry in a Redis that is no cache. Release 0.8.0 has not written it.
+	// KeysTag has the number of keys without an expiry in a Redis that is no cache.
 	KeysTag = "keys="
 
-	// BackupTag has the number of its backup, which release 0.8.0 has not written. Package backupset has the tags of the record.
+	// BackupTag has the number of its backup. Package backupset has the tags of the record.
 	BackupTag = "backup="
-	// MountTag + NAME:BYTES is the ContentTag of one mount without a database, by its name below FilesPath. Release 0.8.0 has written none.
+	// MountTag + NAME:BYTES is the ContentTag of one mount without a database, by its name below FilesPath.
 	MountTag = "mount="
 )
 
@@ -132,7 +130,7 @@ func (s Snapshot) Bytes() int64 {
 
 // Trial returns the result of its trial, or "".
 func (s Snapshot) Trial() string {
-	if s.Tree != "" && !strings.HasPrefix(s.Tree, s.Tag(TreeTag)) { // release 0.5.0 lists no Tree
+	if s.Tree != "" && !strings.HasPrefix(s.Tree, s.Tag(TreeTag)) {
 		return Altered
 	}
 	return s.Tag(TrialTag)
@@ -163,7 +161,7 @@ type Definition struct {
 	Manifest project.Manifest `json:"manifest"`
 	// Services are the services that its node ran, without the settings of their repositories.
 	Services []project.Service `json:"services"`
-	// Replication is that of the snapshot's database. Release 0.8.0 has not recorded it.
+	// Replication is that of the snapshot's database. A snapshot may lack it.
 	Replication project.Replication `json:"replication,omitzero"`
 }
 

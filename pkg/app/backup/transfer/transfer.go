@@ -40,8 +40,6 @@ const (
 	List   Verb = "list"    // replies with the Snapshots of a service
 	Fetch  Verb = "fetch"   // stages a service's Snapshot, or its latest, for Install or Stage
 
-	// Release 0.5.0 does not know the rest.
-
 	Probe    Verb = "probe"    // replies with Warnings about the repositories of some DefinitionIDs, and about restores of some Names that the node runs
 	Examine  Verb = "examine"  // replies with the Failures of some Names that the node runs
 	Describe Verb = "describe" // replies with the Definition in a Snapshot
@@ -49,8 +47,6 @@ const (
 	Stage    Verb = "stage"    // leaves the staged data to the trial of a Document, for as long as the connection lasts
 	Keep     Verb = "keep"     // says that the trial has succeeded everywhere, so that no revert can be meant for it
 	RunJob   Verb = "run-job"  // runs a Service now, unless another node has its lock
-
-	// Release 0.6.0 does not know the rest.
 
 	Open Verb = "open" // creates the repository of a service unless that exists, and writes to it
 	// Convert stages the data of a stopped service for the next major version of its database, which the request's only service has.
@@ -60,10 +56,8 @@ const (
 	// Program streams the node's program for a host that a project moves in from, and replies with its Architecture.
 	Program Verb = "program"
 
-	// Survey replies with the Replication of the database in a Service that the node runs. Release 0.8.0 does not know it.
+	// Survey replies with the Replication of the database in a Service that the node runs.
 	Survey Verb = "survey"
-
-	// Release 0.7.0 does not know the rest.
 
 	Fold Verb = "fold" // applies some Journals to the files that the last pass of Receive has completed
 
@@ -78,7 +72,7 @@ const (
 	// nothing to the destination. The store keeps them for two hours, unless a revision uses them.
 	LoadBlobs Verb = "load-blobs"
 	// LoadImages is LoadBlobs for the copies of images, from any snapshot. Its Blobs are their keys. It passes over an image that
-	// no snapshot has. Release 0.8.0 does not know it.
+	// no snapshot has.
 	LoadImages Verb = "load-images"
 )
 
@@ -99,12 +93,12 @@ type Request struct {
 	IsNamed       bool            `json:",omitempty"` // the operator has chosen the Snapshot
 	AcceptsGaps   bool            `json:",omitempty"` // a dump is restored even if it is empty or incomplete
 	MustAnswer    bool            `json:",omitempty"` // Examine also requests the page of each site from its containers
-	From          string          `json:",omitempty"` // the other group whose repository a Fetch reads. Release 0.6.0 ignores it
+	From          string          `json:",omitempty"` // the other group whose repository a Fetch reads
 	Document      string          `json:",omitempty"`
 	Stable        string          `json:",omitempty"` // the document that a failure of Document is reverted to
 	Journals      []SQLiteJournal `json:",omitempty"`
 	// Listed saves a Fetch from listing the repository again. It has the Snapshot and the snapshots with a dump, as the
-	// same node has replied to List. Release 0.7.0 ignores it.
+	// same node has replied to List.
 	Listed []Snapshot `json:",omitempty"`
 
 	Blobs   map[string][]string `json:",omitempty"` // digests, by group
@@ -126,7 +120,7 @@ type ClusterSave struct {
 type Backup struct {
 	Run, By     string // see RunTag and ByTag
 	AcceptsSize bool   // data that has shrunk is as it should be
-	Repairs     bool   `json:",omitempty"` // a repository that has lost files. Release 0.8.0 ignores it
+	Repairs     bool   `json:",omitempty"` // a repository that has lost files
 	// DefersCut leaves it to a later node to cut lost data out of the snapshots in the cluster's destination. That node may still have it.
 	DefersCut bool `json:",omitempty"`
 	// Settings take the place of the settings that services have. Hidden has their values.
@@ -134,7 +128,7 @@ type Backup struct {
 	Hidden   []string                  `json:",omitempty"`
 	// Spares names the services that no inherited backup may stop. A service that needs a stop is Skipped.
 	Spares []string `json:",omitempty"`
-	// SkipsDumps leaves out the dump of each database whose files are enough. Release 0.8.0 ignores it.
+	// SkipsDumps leaves out the dump of each database whose files are enough.
 	SkipsDumps bool `json:",omitempty"`
 	// KeepsUp names the services whose settings asked for no stop when the backup was planned.
 	KeepsUp []string `json:",omitempty"`
@@ -202,7 +196,7 @@ const (
 )
 
 // maxFrame has room for all services of a project, each with the 4 MiB of files that travel in its definition, or with the
-// hashes of more. Release 0.7.0 takes 64 MiB.
+// hashes of more.
 const maxFrame = project.MaxServices * (8 << 20)
 
 // A wire may be written to by several goroutines.

@@ -119,7 +119,7 @@ func explainNoSavedCluster(ctx context.Context, run RunRestic, given project.Clu
 	case err != nil:
 		return fmt.Errorf("cannot read %s: %w", destination, err)
 	}
-	return fmt.Errorf("%s has the backups of applications, but no saved cluster, which begins with an 'appctl backups' of release 0.8.0; "+
+	return fmt.Errorf("%s has the backups of applications, but no saved cluster; "+
 		"install with --new-cluster instead, give that destination to 'appctl backups', and run 'appctl restore' in each project's directory", destination)
 }
 

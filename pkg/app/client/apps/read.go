@@ -90,7 +90,7 @@ func (c *Client) History(ctx context.Context, name string) ([]catalog.PastRevisi
 	return c.groups().PastRevisions(ctx, name)
 }
 
-// FindingsOf returns what a node of any release reports.
+// FindingsOf returns what a node reports.
 func FindingsOf(node registry.Entry) []finding.Finding {
 	return judge.Node(node.Name, node.Status)
 }

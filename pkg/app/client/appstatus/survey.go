@@ -217,7 +217,7 @@ func (s survey) askData(ctx context.Context, f *facts) {
 	}
 }
 
-// dataOf asks a node about one group if it has not told about all. Release 0.8.0 cannot, and one group may have held up the others.
+// dataOf asks a node about one group if it has not told about all. One group may have held up the others.
 func (s survey) dataOf(ctx context.Context, f *facts) (responses []nodeapi.Response[project.Stored]) {
 	var unasked []registry.Node
 	for _, n := range f.liveNodes() {

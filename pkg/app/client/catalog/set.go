@@ -81,7 +81,7 @@ func (c *Catalog) repeats(d Draft, last rollout.Revision) bool {
 	failed := status.Halted() || slices.ContainsFunc(status.Members, func(m rollout.Member) bool { return m.Standing == rollout.Failed })
 	retries := failed && status.Target.Is(last)
 	return last.Number != 0 && !retries && slices.Equal(d.Selector, last.Selector) && d.Digest == last.Digest &&
-		slices.EqualFunc(d.Routes, last.Routes, records.IsSameRoute) && // an earlier nodectl drops them
+		slices.EqualFunc(d.Routes, last.Routes, records.IsSameRoute) && // a stored revision may lack them
 		len(d.Services) == len(last.Services) && d.Strategy.Equal(last.Strategy) && d.Timeout == last.Timeout && d.Settle == last.Settle
 }
 

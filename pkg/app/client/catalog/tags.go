@@ -34,7 +34,7 @@ type TagCheck struct {
 	// Tried are the digests that it was given. An image that has failed, or was rolled back, does not come again.
 	Tried []string `json:"tried,omitempty"`
 
-	// Candidate is the project.Lookup.Content that the tag of a service with data has had for at least Age. Release 0.8.0 drops both.
+	// Candidate is the project.Lookup.Content that the tag of a service with data has had for at least Age.
 	Candidate string        `json:"candidate,omitempty"`
 	Age       time.Duration `json:"age,omitempty"`
 }

@@ -101,7 +101,6 @@ func (r *Reader) listAll(ctx context.Context, p catalog.Project, name, node stri
 	if err != nil {
 		return nil, fmt.Errorf("%w of service %s: %w", errUnlisted, name, err)
 	}
-	all = backupset.Sort(all) // release 0.8.0 goes by their times
 	if r.listed == nil {
 		r.listed = map[string][]transfer.Snapshot{}
 	}

@@ -45,7 +45,7 @@ func (r *restoration) restoredSince(ctx context.Context, owner transfer.Owner, s
 	history := r.Catalog.Groups[r.group]
 	_, isOfHistory := history.Find(s.Revision())
 	for _, later := range slices.Backward(history.Revisions) {
-		isAfter := later.Time.After(s.Time) // release 0.5.0 has recorded no revision, and an erased group has counted anew
+		isAfter := later.Time.After(s.Time) // a snapshot may lack its revision, and an erased group has counted anew
 		if isOfHistory {
 			isAfter = later.Number > s.Revision()
 		}
@@ -71,7 +71,7 @@ func (r *restoration) beginningOf(ctx context.Context, service string, at time.T
 			return old.Time, false
 		}
 		consent := r.consentOf(ctx, old, service)
-		isEmptied := wasDone && consent.EmptyVolumes && cause.Verb != string(plan.Move) // release 0.6.0 gives that consent to each move
+		isEmptied := wasDone && consent.EmptyVolumes && cause.Verb != string(plan.Move) // a stored move may have that consent, and has emptied nothing
 		if isEmptied || old.Number == 1 && consent.Adopt == "" {
 			return old.Time, true
 		}

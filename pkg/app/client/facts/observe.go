@@ -258,7 +258,7 @@ func (r *Reader) LatestWithData(ctx context.Context, p catalog.Project, service,
 			continue
 		}
 		mounts := slices.DeleteFunc(slices.Clone(s.Paths), func(name string) bool { return !strings.HasPrefix(name, transfer.FilesPath) })
-		isMeasured := s.Tag(transfer.BytesTag) != "" // in blocks, as by no backup of release 0.5.0
+		isMeasured := s.Tag(transfer.BytesTag) != "" // in blocks; a snapshot may lack the tag
 		if !isMeasured || s.Bytes() > int64(emptyDirectory*len(mounts)) {
 			return DescribeSnapshot(s)
 		}

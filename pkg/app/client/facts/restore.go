@@ -224,7 +224,6 @@ func (r *restoration) complete(ctx context.Context, origin string, sources ...so
 		bytes += from.Bytes()
 	}
 	d.Patience = cmp.Or(r.Timeout, plan.TimeForRestore(d.Revision, r.project.Services, bytes))
-	// Release 0.6.0 reads this note when it undoes a restore.
 	d.Note = "restore " + strings.Join(r.restored, ", ") + " from " + origin
 	if displaced != 0 {
 		d.Note += fmt.Sprint(", in place of revision ", displaced)

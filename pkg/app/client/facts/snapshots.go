@@ -269,7 +269,7 @@ func (r *restoration) checkDirectory(ctx context.Context, e project.Entry, found
 	return nil
 }
 
-// describe goes by the group's history for a snapshot of release 0.5.0, which has no definition.
+// describe returns what has written the data of a snapshot, or nil if that is not known.
 func (r *restoration) describe(ctx context.Context, from source) (*transfer.Definition, error) {
 	if slices.Contains(from.Paths, transfer.DefinitionPath) {
 		node := r.saved().Entry(from.service).DataNode.Node
@@ -279,13 +279,7 @@ func (r *restoration) describe(ctx context.Context, from source) (*transfer.Defi
 		}
 		return definition, nil
 	}
-	for _, old := range slices.Backward(r.Catalog.Groups[r.group].Revisions) {
-		if r.Catalog.WasDone(r.group, old) && old.Time.Before(from.Time) && !from.isForeign && from.Group == r.group {
-			m, err := r.Catalog.Manifest(ctx, r.group, old)
-			return &transfer.Definition{Revision: old.Number, Manifest: m, Services: r.Catalog.ServicesAt(ctx, r.group, old)}, err
-		}
-	}
-	return nil, nil
+	return r.describeByHistory(ctx, from)
 }
 
 // findFiles gives the recorded services the files that the snapshot had no space for, if a known service or another

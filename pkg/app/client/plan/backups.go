@@ -12,7 +12,7 @@ import (
 
 // This file decides on the backups before a change. There are two kinds:
 //
-//   - The declared backups, which release 0.6.0 took too, before a step that cannot be undone. They may stop their services.
+//   - The declared backups, before a step that cannot be undone. They may stop their services.
 //   - The additional backups, before any upgrade, and any other change of what a service with data runs (upgrades.go).
 //     They stop no service that the change keeps serving.
 

@@ -143,7 +143,7 @@ func (b BackupsChange) Risks() (all []string) {
 	switch loss := b.loss(); {
 	case loss != "":
 		all = append(all, "this "+loss)
-	case b.Now != nil && b.Wanted.Window() < b.Now.Window(): // release 0.7.0 has deleted those snapshots, so its scripts need no consent
+	case b.Now != nil && b.Wanted.Window() < b.Now.Window(): // this needs no consent
 		all = append(all, fmt.Sprintf("only the default keeps all snapshots of the last %.0f hours; last=NUMBER in --keep keeps the latest ones", b.Now.Window().Hours()))
 	}
 	if b.Now != nil && b.Wanted != nil && b.Now.PrefersHourly && !b.Wanted.PrefersHourly {

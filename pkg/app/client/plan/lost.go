@@ -55,8 +55,8 @@ type WrittenFiles struct {
 	SeemsPlaced bool
 }
 
-// Of returns the service with those files. The records decide wherever they have any. They have none under release 0.8.0,
-// and lack a file that was first changed after the node's last plan, so a backup counts too.
+// Of returns the service with those files. The records decide wherever they have any. They may be missing,
+// or lack a file that was first changed after the node's last plan, so a backup counts too.
 func (w WrittenFiles) Of(s StrandedService) StrandedService {
 	isSaved := !w.Saved.IsZero()
 	switch {

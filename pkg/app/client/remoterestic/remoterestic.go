@@ -59,7 +59,7 @@ func Open(cmd *exec.Cmd) (s *Session, err error) {
 			return s, nil
 		}
 	}
-	return nil, fmt.Errorf("cannot run restic there, which needs corebox 0.8.0 or later: %w", s.failure())
+	return nil, fmt.Errorf("cannot run restic there: %w", s.failure())
 }
 
 // Run is an apps.RunRestic. It is the command's context that ends it early.

@@ -48,7 +48,7 @@ func checkDisks(withoutDisks []string, records datarecord.Groups) error {
 }
 
 // surveyRecords keeps Old while it has the former data of a service whose data New does not record as present.
-// A node of release 0.8.0 has no records, and no node has one of a place that is only read.
+// No node has a record of a place that is only read.
 func (p *Plan) surveyRecords(f Facts, g Group) {
 	for _, s := range g.On(p.New) {
 		record, hasRecord := f.New.Records[g.Name][s.Name]

@@ -59,7 +59,7 @@ func (p RecordSync) Around(machine Machine) Machine {
 	}
 }
 
-// Sync fails if the node may lack a debt. A store that refuses the node's records, as one of release 0.8.0 does, is no failure.
+// Sync fails if the node may lack a debt. A store that refuses the node's records is no failure.
 func (p RecordSync) Sync(ctx context.Context) error {
 	p.Lock.Lock()
 	defer p.Lock.Unlock()

@@ -104,7 +104,7 @@ func (v *view) remember() {
 	v.lastKnown = known
 }
 
-// isEphemeral reports whether the kernel may have chosen a port, as under release 0.6.0. Another container may get it next.
+// isEphemeral reports whether the kernel may have chosen a port. Another container may get it next.
 func isEphemeral(port uint16) bool { return port >= 32768 && port <= 60999 }
 
 // hosts returns the names whose services are not stopped. The caller has the mutex.

@@ -22,7 +22,7 @@ import (
 
 // This file protects the sites that have a password. Such a site is locked: it gets its password or a 503, never neither.
 //
-// Caddy's config may be older than the routes, or come from release 0.6.0. So a config that asks for the password looks
+// Caddy's config may be older than the routes. So a config that asks for the password looks
 // the containers up under lockedLabel, and the resolver offers none to any other config.
 
 // lockedLabel comes before a site's name in a request to the resolver. No name has an underscore.
@@ -78,7 +78,7 @@ func (p *proxy) findHashes(ctx context.Context, sites []site) {
 			s.hash, s.closed = p.storedHash(ctx, groupkeys.Password(s.group, login.ID), stored)
 		default:
 			remedy := finding.Advise("deploy it with its password again; a later %s can remove that", finding.Appctl("deploy", s.group))
-			s.closed = finding.Finding{Cause: "it is not served, because a client of release 0.6.0 has dropped its password", Remedy: remedy}
+			s.closed = finding.Finding{Cause: "it is not served, because its stored revision has lost its password", Remedy: remedy}
 		}
 	}
 	p.secretHashes = ofSecrets

@@ -117,7 +117,7 @@ func (v *view) revisions() (all []revision) {
 			numbers = append(numbers, state.Target.Number)
 		}
 		for _, number := range slices.Compact(numbers) {
-			if r, found := v.groups[name].Find(number); found { // a coordinator of release 0.5.0 drops the routes from its own copy
+			if r, found := v.groups[name].Find(number); found { // the rollout's own copy may lack the routes
 				all = append(all, revision{r, name})
 			}
 		}

@@ -12,7 +12,7 @@ import (
 )
 
 // Exposures finds what the node's applications leave open because an earlier release has deployed them.
-// Its findings are warnings, so that the node stays healthy, also for a replica of that release. Package judge raises them.
+// Its findings are warnings, so that the node stays healthy. Package judge raises them.
 type Exposures struct {
 	Root  string
 	known map[string][]finding.Finding // by a group and its definitions

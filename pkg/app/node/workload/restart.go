@@ -63,7 +63,7 @@ func (n Node) check(ctx context.Context) ([]drainer.Result, error) {
 // A Proof is what must be healthy after a restart.
 type Proof struct {
 	Set
-	Services []string `json:"services,omitempty"` // the lastingID of the services that passed their checks before; the ID under release 0.5.0
+	Services []string `json:"services,omitempty"` // the lastingID of the services that passed their checks before
 }
 
 // lastingID leaves the node's port out for a group's container, because a random port changes with each start.

@@ -26,7 +26,7 @@ func (f *arrivalFinder) arrives(s spec.Service, place spec.MountedPlace) bool {
 }
 
 // expectsAll reports whether every place of a service is taken to get data, because the record cannot tell. That is
-// so in a preview, which comes before the data, and if release 0.6.0 has received it.
+// so in a preview, which comes before the data, and if the stored record lacks the places that have arrived.
 func (f *arrivalFinder) expectsAll(s spec.Service) bool {
 	isUnrecorded := f.record.Data[s.Name].ArrivedFor == s.Consent.Revision && f.record.Arrived.Revision != s.Consent.Revision
 	return s.Consent.Arriving && (f.request.Preview || isUnrecorded)

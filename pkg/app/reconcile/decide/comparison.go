@@ -39,7 +39,7 @@ func (cr *comparer) fingerprint(s spec.Service) string {
 	return strings.Join(inputs, " ")
 }
 
-// isRecorded reports whether the record says what a service's containers were made from. Release 0.5.0 has not recorded that.
+// isRecorded reports whether the record says what a service's containers were made from.
 func (cr *comparer) isRecorded(s spec.Service) bool {
 	hash := cr.record.Runs[s.Name].ConfigHash
 	return !slices.ContainsFunc(cr.containers.remaining.Of(s.Name), func(c *state.Container) bool { return c.ConfigHash != hash })

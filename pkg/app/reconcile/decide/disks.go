@@ -220,16 +220,6 @@ func (g *diskGuard) store(service string, next datarecord.Service) {
 		return
 	}
 	d.Record, d.Disks = next, nil
-	for _, entry := range next.Places {
-		isAlwaysThere := entry.MountPoint == "" || entry.MountPoint == "/" || entry.MountPoint == g.facts.OwnDisk
-		if entry.Path == "" || isAlwaysThere {
-			continue
-		}
-		if d.Disks == nil {
-			d.Disks = map[string]string{}
-		}
-		d.Disks[entry.Path] = entry.MountPoint
-	}
 	g.record.Data[service] = d
 }
 

@@ -48,7 +48,6 @@ func TestAServiceDoesNotStartWithoutTheDiskOfItsDirectory(t *testing.T) {
 	f.Disks, f.OwnDisk = mounted("/srv/disk/db", "/srv/disk", "/srv/music", "/srv/music", "/var/plain", "/var"), "/var"
 	f.Record = planOf(t, f).Record
 	runs(f, f.Services[0]).IsActive = false
-	require.Equal(t, map[string]string{"/srv/disk/db": "/srv/disk"}, f.Record.Data["db"].Disks, "which release 0.8.0 goes by")
 
 	f.Disks = mounted("/srv/disk/db", "/srv/disk/db", "/srv/music", "/", "/var/plain", "/var")
 	require.NoError(t, planOf(t, f).Refusal(), "it has got a disk of its own")
@@ -76,7 +75,7 @@ func TestAServiceDoesNotStartWithoutTheDiskOfItsDirectory(t *testing.T) {
 	require.NoError(t, p.Refusal())
 	require.Empty(t, p.Updates[0].Obstacle)
 	require.Contains(t, fmt.Sprint(p.Problems), "goes on without the disk at /srv/disk")
-	require.Empty(t, p.Record.Data["db"].Disks, "or boxd would not start it")
+	require.Empty(t, datarecord.Group{"db": p.Record.Data["db"].Record}.Disks(), "or boxd would not start it")
 	require.Zero(t, p.Record.Data["db"].Service().Gap(func(path string) datarecord.Disk { return f.Disks[path] }))
 }
 
@@ -100,7 +99,10 @@ func TestDataMayMoveToAnotherDiskButNoDiskHidesIt(t *testing.T) {
 	f.Disks["/srv/disk/db"] = datarecord.Disk{MountPoint: "/srv/disk"}
 	p := planOf(t, f)
 	require.Empty(t, p.Updates[0].Obstacle, "the owner has copied the data")
-	require.Equal(t, map[string]string{"/srv/disk/db": "/srv/disk", "/srv/disk/uploads": "/srv/disk"}, p.Record.Data["db"].Disks)
+	for _, place := range p.Record.Data["db"].Record.Places {
+		require.Equal(t, "/srv/disk", place.MountPoint, place.Path)
+	}
+	require.Len(t, p.Record.Data["db"].Record.Places, 2)
 }
 
 func TestNothingStartsOrSavesAServiceWhoseDataIsOwed(t *testing.T) {

@@ -262,7 +262,7 @@ func (g *lossGuard) mayLack(s spec.Service, place spec.MountedPlace) bool {
 	if g.request.Preview {
 		return s.Consent.EmptyVolumes || g.arrivals.isReplaced(s, place)
 	}
-	// A client of release 0.6.0 adds --empty-volumes to each move and restore, and means only what the data replaces.
+	// A stored move or restore may have --empty-volumes in place of Arriving, and then means only what the data replaces.
 	isAdded := !s.Consent.Arriving && g.record.Data[s.Name].ArrivedFor == s.Consent.Revision
 	return s.Consent.EmptyVolumes && !isAdded && !g.arrivals.arrives(s, place)
 }

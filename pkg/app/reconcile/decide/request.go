@@ -37,7 +37,7 @@ func (r *request) checks(s spec.Service) bool {
 }
 
 // spendConsents ends a consent when the node goes on to another document. It comes again with a
-// revert, with new labels, and from a nodectl of release 0.4.0, which copies it into later revisions.
+// revert, with new labels, and in a stored revision into which it was copied.
 func (r *request) spendConsents() {
 	if r.Preview {
 		return

@@ -72,7 +72,7 @@ func Undo(f *state.Facts, service string, revision int, asideOf func(path string
 	case last.Revision == revision && last.Phase == state.Cancelled:
 		return undo, nil
 	case done == nil:
-		const format = "revision %d has displaced no data of service %s that this node has a record of; release 0.6.0 has recorded only its last restore"
+		const format = "revision %d has displaced no data of service %s that this node has a record of"
 		return undo, fmt.Errorf(format, revision, service)
 	}
 	undo.Brings = done.Displaced

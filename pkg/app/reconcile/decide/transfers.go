@@ -177,7 +177,7 @@ func Release(f *state.Facts) (Plan, error) {
 	}
 	p := newPlanner(f)
 	if slices.ContainsFunc(f.Journal.Swaps, func(s state.Swap) bool { return f.Paths[s.Staged].Exists }) {
-		p.holds.evict(f.Hold) // release 0.4.0 may have started the containers in spite of the hold
+		p.holds.evict(f.Hold) // something may have started the containers in spite of the hold
 	}
 	if len(f.Journal.Stopped) == 0 { // an eviction may have ended after a stop, which noded would take for an operator's
 		p.ops.remove(p.containers.remaining.Where(func(c *state.Container) bool { return f.Hold.Has(c.Service) && !c.IsActive }))

@@ -47,7 +47,7 @@ func rename(from, to string) error {
 }
 
 // asRenames replaces the swap of a mount point, which cannot be renamed, by swaps of its entries. With those swaps,
-// release 0.5.0 can finish it too, wherever swapEntries was interrupted. The services must have stopped.
+// the journal can finish it wherever swapEntries was interrupted. The services must have stopped.
 func asRenames(swaps []state.Swap) (all []state.Swap, err error) {
 	for _, s := range swaps {
 		if dir := filepath.Dir(s.Staged); s.Staged != "" && observe.RealPath(dir) != dir { // a service may write to its parent

@@ -186,7 +186,7 @@ func Places(ctx context.Context, l projectdir.Local, volumes map[string]state.Vo
 func (v observation) load(l projectdir.Local) (state.Record, error) {
 	asData := func(p spec.MountedPlace) spec.MountedPlace {
 		p = v.locate(p)
-		p.IsSystem = p.IsSystem && isSpecial(p.Path) // release 0.5.0 has recorded sockets too
+		p.IsSystem = p.IsSystem && isSpecial(p.Path) // a stored record may have sockets too
 		return p
 	}
 	r, err := state.Load(l)

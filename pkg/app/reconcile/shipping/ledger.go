@@ -17,7 +17,7 @@ import (
 	"github.com/corebox-os/corebox/pkg/model/project"
 )
 
-// The files of a ledger, as release 0.5.0 has them.
+// The files of a ledger.
 const (
 	receiptFile    = "files.json"
 	intentFile     = "files.next.json"
@@ -26,9 +26,6 @@ const (
 	withheldFile   = "withheld.json"
 	ownersFile     = "owners.json"
 )
-
-// archivedSuffix ends the receipt of a file from an archive, as releases 0.6.0 to 0.8.0 store it. It means nothing.
-const archivedSuffix = " archived"
 
 // A ledger tells what deliveries have written from what services have. Its maps go by the names of the files.
 type ledger struct {
@@ -44,7 +41,7 @@ type ledger struct {
 	overwrites map[string]map[string]string
 	// withheld has the files that --keep-files has counted as delivered. A later --replace-files releases them, and its revert takes them back.
 	withheld map[string]withholding
-	// given has the owners. They are not in the receipts: release 0.4.0 would take such a file for outdated.
+	// given has the owners. They are not in the receipts, which describe the content.
 	given map[string]project.Owner
 }
 

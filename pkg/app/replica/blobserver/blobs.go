@@ -65,7 +65,7 @@ func (d *Server) usedBlobs(ctx context.Context, groups map[string]rollout.Group)
 	for name, group := range groups {
 		_, noBlobs := os.Stat(d.blobs().File(name, ""))
 		for _, r := range group.Revisions {
-			if len(r.Services) == 0 && noBlobs != nil { // the nodectl of release 0.3.0 drops the services
+			if len(r.Services) == 0 && noBlobs != nil { // a stored revision may lack its services
 				continue
 			}
 			text, err := keys.Get(ctx, d.Store, keys.Document(name, r.Digest))

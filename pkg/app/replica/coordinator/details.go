@@ -19,7 +19,7 @@ import (
 )
 
 // This file gives the coordinator what the order of a change depends on. It reads that from the
-// services' definitions, so it also knows it of revisions that release 0.4.0 has stored.
+// services' definitions, so no revision has to store it.
 
 // known reads the revisions of the groups that are not at rest, unless it has them.
 func (c *coordinator) known(ctx context.Context, state rollout.State) (stage.Known, error) {

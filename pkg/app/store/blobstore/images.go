@@ -52,7 +52,7 @@ func (r Replicas) FindImage(ctx context.Context, group, key string) (savedcluste
 	return savedcluster.Image{}, failure
 }
 
-// askForImage takes a replica that is down, or has release 0.8.0, for one without a copy.
+// askForImage takes a replica that is down for one without a copy.
 func (r Replicas) askForImage(ctx context.Context, replica, method, path string) (found FoundImage) {
 	const attempts = 60
 	for range attempts {

@@ -50,7 +50,7 @@ type Wanted struct {
 type Gathered struct {
 	Missing []string `json:"missing,omitempty"`
 	Problem string   `json:"problem,omitempty"` // why a source that was named has failed
-	// Pieces describes the bases of the missing blobs, by their own digests. Release 0.8.0 sends none.
+	// Pieces describes the bases of the missing blobs, by their own digests.
 	Pieces map[string][]Piece `json:"pieces,omitempty"`
 }
 

@@ -40,8 +40,7 @@ func Terms(group string) string { return Document(group, "terms") }
 // Password has the bcrypt hash for a project.SiteLogin. It lies among the documents, which only nodes, deployers and operators read.
 func Password(group, id string) string { return Document(group, "password-"+id) }
 
-// Definition has a service's definition, or a project's Compose files. It lies below layout.Secrets, so that no node can read it,
-// also from a replica of release 0.3.0.
+// Definition has a service's definition, or a project's Compose files. It lies below layout.Secrets, so that no node can read it.
 func Definition(group, id string) string { return layout.Secrets + "groups/" + group + "/" + id }
 
 // Unchanged is the condition that a key was last written at a revision, or is absent with 0.

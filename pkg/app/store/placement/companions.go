@@ -30,7 +30,7 @@ func (p Request) mayTie(i int) bool {
 	if p.Entries[i].DataNode != (project.DataNode{}) || s.PerNode || s.Lock != nil {
 		return false
 	}
-	// Releases up to 0.5.0 tied none. A tie without an effect would make their unchanged project a new revision.
+	// A stored revision may lack the tie. A tie without an effect would make its unchanged project a new revision.
 	keepsRevision := p.Unchanged && p.earlier(s.Name).DataNode == project.DataNode{} && len(p.NodesOf(i)) == 1
 	return !keepsRevision
 }

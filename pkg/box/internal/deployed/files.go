@@ -13,7 +13,7 @@ import (
 	"github.com/corebox-os/corebox/pkg/model/project"
 )
 
-// The prefixes of a service's files. Release 0.4.0 wrote only the second, which has anonymous volumes.
+// The prefixes of a service's files. The second has anonymous volumes, and may be the only one.
 const placesPrefix, volumesPrefix = "places.", "volumes."
 
 // servicesOf returns the part of each service, or "" if it is not assigned to the node.

@@ -19,7 +19,7 @@ import (
 const metaBucket, formatKey = "meta", "format"
 
 // Open opens or creates a database of a format, and refuses any other without changing it.
-// A database with records but no number was written by 0.1.0 and has format 1.
+// A database with records but no number has format 1.
 func Open(path string, format int) (*bbolt.DB, error) {
 	db, err := bbolt.Open(path, 0o600, &bbolt.Options{Timeout: time.Second})
 	if err != nil {

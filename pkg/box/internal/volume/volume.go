@@ -68,18 +68,8 @@ func (s *Store) Sweep() error {
 	return err
 }
 
-// removing begins the name of a folder that a release up to 0.4.0 was about to delete. Those delete
-// it without unmounting, so a volume that may still be mounted gets the prefix detached.
-const removing, detached = ".removing-", ".detached-"
-
-// sweep finishes the removals of those releases.
-func sweep(dir string) error {
-	left, err := filepath.Glob(filepath.Join(dir, removing+"*"))
-	for _, path := range left {
-		err = errors.Join(err, removeTree(path))
-	}
-	return err
-}
+// detached begins the name of a removed volume's directory, which may still be mounted.
+const detached = ".detached-"
 
 var pattern = sync.OnceValue(func() *regexp.Regexp { return regexp.MustCompile(`^[a-zA-Z0-9][a-zA-Z0-9_.-]+$`) })
 

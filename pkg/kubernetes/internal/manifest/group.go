@@ -12,12 +12,6 @@ import (
 	"github.com/corebox-os/corebox/pkg/kubernetes/internal/plan"
 )
 
-// replaced are the parts of kubernetes.bu, the config of corebox 0.3.0, whose work the agent does.
-// Its pod network stays.
-func replaced() []string {
-	return []string{"/opt/cni/plugins.tgz", "/etc/kubernetes/kubeadm.yaml", "/etc/kubernetes/drain.yaml", "/opt/bin/kubernetes-join", "kubernetes-join.service"}
-}
-
 // Group returns the config of the group, given the one in effect or nil. What an operator has added
 // stays. With keepPrograms, so do the programs that kubernetes.bu downloads: the kubelet needs them
 // until the agent has its own.

@@ -117,7 +117,7 @@ func (o Operator) restoreAndSettle(ctx context.Context) error {
 	}
 	o.Say(fmt.Sprint("installing what was deleted: ", c.MissingAddons()))
 	o.Say(undoesEdits)
-	restores := max(c.Spec.Restores, c.Progress.Restores) + 1 // a command of release 0.4.0 drops the spec's count
+	restores := max(c.Spec.Restores, c.Progress.Restores) + 1 // a stored spec may lack the count
 	if err := o.store(ctx, c.Spec, func(s *plan.Spec) { s.Restores = restores }); err != nil {
 		return err
 	}

@@ -56,7 +56,7 @@ type Spec struct {
 	ServiceNetwork netip.Prefix `json:"serviceNetwork,omitzero"`
 	Addons         []Addon      `json:"addons"`
 
-	// Adopted says that the config kubernetes.bu of corebox 0.3.0 made the cluster.
+	// Adopted says that a config kubernetes.bu has made the cluster, and not the agent.
 	Adopted   bool     `json:"adopted,omitempty"`
 	Renewals  int      `json:"renewals,omitempty"`  // how often the operator has asked for new certificates
 	Restores  int      `json:"restores,omitempty"`  // and for deleted add-ons to be installed again
@@ -110,7 +110,7 @@ type Report struct {
 	Generation int    `json:"generation"`
 	MachineID  string `json:"machineID"`
 	BootID     string `json:"bootID"`
-	Term       uint64 `json:"term,omitempty"` // Cluster.Term when it was made; 0 from release 0.4.0
+	Term       uint64 `json:"term,omitempty"` // Cluster.Term when it was made, or 0
 
 	Prepared   string  `json:"prepared,omitempty"` // the Release whose images it has
 	Joined     Role    `json:"joined,omitempty"`
@@ -128,7 +128,7 @@ type Report struct {
 	NoRoute   bool `json:"noRoute,omitempty"`   // it has no default route for IPv4
 	OldBridge bool `json:"oldBridge,omitempty"` // boxd's is box0, which no add-on knows
 
-	Workloads *Verdict `json:"workloads,omitempty"` // nil unless it serves, and from release 0.4.0
+	Workloads *Verdict `json:"workloads,omitempty"` // nil unless it serves
 
 	Renewals int       `json:"renewals,omitempty"`
 	Expires  time.Time `json:"expires,omitzero"` // its control plane's first certificate to do so

@@ -26,7 +26,7 @@ const (
 	Lock = layout.KubernetesSetup + "lock"
 )
 
-// The cluster's secrets. They have the names and formats of kubernetes.bu in corebox 0.3.0.
+// The cluster's secrets. A cluster that is adopted has them under these names, in these formats.
 const (
 	CASecret   = "kubernetes-ca"   // a gzipped tar of files in /etc/kubernetes/pki
 	JoinSecret = "kubernetes-join" // the output of `kubeadm token create --print-join-command`

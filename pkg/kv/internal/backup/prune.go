@@ -71,7 +71,7 @@ func (s *Shipper) idle(h *catalog.History) time.Duration {
 }
 
 // soundness returns a function that says whether everything before a snapshot can go. It is asked
-// about the newest first. Release 0.4.0 neither checked a snapshot nor stored its digest, so of those
+// about the newest first. A snapshot without a digest was never checked, so of those
 // it takes two. It leaves in unsound why it has last said no.
 func (s *Shipper) soundness(ctx context.Context, unsound *error) func(catalog.Object) bool {
 	unchecked := 0

@@ -174,8 +174,8 @@ func (s *Shipper) continuable(h *catalog.History) *catalog.Chain {
 
 func (s *Shipper) encrypts() bool { return len(s.config.Recipients) > 0 }
 
-// keysMark stands for the recipients in the name of a snapshot, and is 0 without any. Release 0.3.0
-// always wrote 0, so its encrypted chains are not continued.
+// keysMark stands for the recipients in the name of a snapshot, and is 0 without any. An encrypted
+// chain with the mark 0 is not continued.
 func (s *Shipper) keysMark(store uint64) uint64 {
 	if !s.encrypts() {
 		return 0

@@ -4,8 +4,6 @@ import (
 	"context"
 
 	"github.com/coreos/go-semver/semver"
-	"go.etcd.io/etcd/api/v3/etcdserverpb"
-	"go.etcd.io/etcd/api/v3/membershippb"
 	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
@@ -36,10 +34,4 @@ func (s *maintenance) refuseDowngrade(ctx context.Context, wanted string) error 
 		return rpctypes.ErrGRPCInvalidDowngradeTargetVersion
 	}
 	return errNoDowngrade
-}
-
-// cancelDowngrade removes the note that an earlier release made when it accepted a downgrade.
-func (s *maintenance) cancelDowngrade(ctx context.Context) error {
-	_, err := s.do(ctx, &etcdserverpb.InternalRaftRequest{DowngradeInfoSet: &membershippb.DowngradeInfoSetRequest{}})
-	return err
 }

@@ -48,7 +48,7 @@ func bootID() uint64 {
 // isExact reports whether the log cannot have acknowledged anything after this end.
 func (e end) isExact() bool { return e.Boot == closed || e.Boot != 0 && e.Boot == bootID() }
 
-// readEnd returns the zero value if there is no valid file, as for a log of release 0.4.0.
+// readEnd returns the zero value if there is no valid file.
 func readEnd(fs FS) (e end) {
 	dir, isReal := fs.(*Dir)
 	if !isReal {

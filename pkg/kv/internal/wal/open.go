@@ -149,7 +149,7 @@ func (r *reading) knowsEnd() bool {
 	if !r.hasEnd {
 		return false
 	}
-	// Either is the case after a run of release 0.4.0.
+	// Either is the case if the log was written without that file.
 	hasLaterSegment := r.segments[len(r.segments)-1].name > segmentName(r.end.Next)
 	hasLaterFrames := r.number > r.end.Next+1
 	return !hasLaterSegment && !hasLaterFrames && r.end.isExact()

@@ -27,7 +27,7 @@ type Record struct {
 	Settings  sshconfig.Config     `json:"settings"`
 	Listening []sshconfig.Endpoint `json:"listening"` // none if it has never run
 	Ports     lockout.History      `json:"ports"`
-	// WasClosed says that no other host has been able to reach it since release 0.8.0.
+	// WasClosed says that no other host has been able to reach it since before the first record.
 	WasClosed bool `json:"closed,omitempty"`
 
 	IsOfThisBoot bool `json:"-"`
@@ -41,13 +41,6 @@ func ReadRecord(root string) Record {
 	}
 	r, _ := read[Record](root, keptFile)
 	return r
-}
-
-// MayStayClosed reports whether rules that admit nobody are those of release 0.8.0, and so no new mistake. Their owner
-// comes in another way, as through a tunnel that ends on the node, and an upgrade must not open SSH to everybody.
-func (r Record) MayStayClosed(root string) bool {
-	isUpgrade := len(r.Listening) == 0
-	return (isUpgrade || r.WasClosed) && !IsFirstBoot(root) && len(LastLogin(root)) == 0
 }
 
 // Announce makes the record that of this boot.

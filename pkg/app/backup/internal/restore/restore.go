@@ -163,7 +163,7 @@ func (r *restorer) mountsIn(facts *state.Facts, s transfer.Snapshot) (mounts []t
 			return nil, fmt.Errorf("the snapshot has %s, and the service no longer has that mount; restore with a Compose file that does", name)
 		}
 		m := service.Mounts[at]
-		if !locate.IsSaved(facts, service, *r.repo.Settings, m.MountedPlace) && observe.HasContent(m.Path, nil) { // release 0.5.0 has saved read-only mounts too
+		if !locate.IsSaved(facts, service, *r.repo.Settings, m.MountedPlace) && observe.HasContent(m.Path, nil) { // a snapshot may have a mount that is only read
 			r.op.Notef("%s only reads %s, which stays as it is", service.Name, m.Target)
 			continue
 		}

@@ -349,7 +349,7 @@ type SavedServer struct {
 	database.Description
 	Target string `json:"target"` // of the mount that has its Dir
 
-	// Release 0.7.0 has not recorded the fields below.
+	// A snapshot may lack the fields below.
 
 	Image        string `json:"image,omitempty"` // the digest of the image that has written the files
 	Architecture string `json:"architecture,omitempty"`

@@ -7,7 +7,7 @@ import (
 	"github.com/corebox-os/corebox/pkg/model/project"
 )
 
-// A client of release 0.6.0 can roll back to a revision from before a site had its password, and cannot warn of that.
+// A client of release 0.6.0 may have stored a rollback to a revision from before a site had its password, without a warning.
 // So a later client marks the route with which a name loses its password, and a name that loses it otherwise stays locked.
 
 // KeepLocks returns a group in which each route is locked that has lost its password without that mark. Such a route has no login.
