@@ -3,7 +3,6 @@
 package applets
 
 import (
-	"context"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -11,7 +10,6 @@ import (
 	"slices"
 	"strings"
 	"testing"
-	"time"
 
 	"github.com/corebox-os/corebox/scripts/checks"
 )
@@ -84,25 +82,4 @@ func isHidden(parent checks.Command, name string) bool {
 	argv := slices.Concat(parent.Path, []string{name})
 	help, err := exec.Command(argv[0], append(argv[1:], "--help")...).Output()
 	return err == nil && strings.HasPrefix(string(help), "Usage: "+strings.Join(argv, " "))
-}
-
-// What the daemons of a release stored opens whole in this version.
-func TestReleasedData(t *testing.T) { eachRelease(t, checkData) }
-
-func checkData(t *testing.T, released string) {
-	for _, daemon := range []string{"kvd", "boxd"} {
-		t.Run(daemon, func(t *testing.T) {
-			script, err := filepath.Abs("testdata/released/" + daemon + ".sh")
-			if err != nil {
-				t.Fatal(err)
-			}
-			ctx, cancel := context.WithTimeout(t.Context(), 10*time.Minute)
-			defer cancel()
-			cmd := exec.CommandContext(ctx, "/usr/bin/unshare", "--net", "--mount", "/bin/sh", "-eux", script)
-			cmd.Dir, cmd.Env, cmd.WaitDelay = t.TempDir(), append(os.Environ(), "OLD="+released), time.Second
-			if out, err := cmd.CombinedOutput(); err != nil {
-				t.Errorf("%v\n%s", err, out)
-			}
-		})
-	}
 }

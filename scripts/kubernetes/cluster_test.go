@@ -26,7 +26,7 @@ type cluster struct {
 	starts   int    // of the StatefulSet's pod
 
 	previous, current release
-	scripted          release // that of corebox 0.3.0's config, with CoreDNS and Helm beside it
+	scripted          release // that of an earlier release's config, with CoreDNS and Helm beside it
 }
 
 // A release is a directory with Kubernetes' programs.

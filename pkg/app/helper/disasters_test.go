@@ -70,7 +70,7 @@ func fromManual(t *testing.T, pattern string) string {
 	return string(match[1])
 }
 
-// recipeOf060 returns a recipe from the manual of release 0.6.0, which its users still have in their files.
+// recipeOf060 returns a recipe from the manual of an earlier release, which its users still have in their files.
 func recipeOf060(t *testing.T, heading string) string {
 	text, err := os.ReadFile("testdata/backups/" + strings.ToLower(heading) + ".yaml")
 	require.NoError(t, err)

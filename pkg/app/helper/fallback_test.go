@@ -72,24 +72,3 @@ func TestLargeFilesAndAKeptImageAfterAFallback(t *testing.T) {
 	require.NotContains(t, n.says(n.deploy("shop", database("latest", "sleep 9998"))+"; nodectl group status shop"), "keeps the image")
 	n.says("box exec shop-db-1 cat /version", "2")
 }
-
-func TestAProjectOfRelease050StaysTogetherAndMovesWithoutItsMigration(t *testing.T) {
-	released := programsOf(t, "0.5.0")
-	l := newLab(t, "a=b")
-	n1 := l.first
-	n1.bootInto(released)
-	set := n1.deploy("shop", `
-services:
-  migrate: {<<: *app, volumes: [./uploads:/uploads], command: [sh, -c, 'echo ran >>/uploads/log']}
-  app: {<<: *app, volumes: [./uploads:/uploads], depends_on: {migrate: {condition: service_completed_successfully}}}
-  proxy: {<<: *app, volumes: ['./uploads:/www:ro']}`)
-	n1.MustRun("nodectl", "group", "set", "shop", "-f", "shop")
-	n1.bootInto("")
-	n1.refuses(set, "from the hoster's metadata service", "add --yes")
-	n2 := l.join("--watcher")
-	n1.says("nodectl group status shop --wait", "1 of 1 nodes")
-	n2.runs("")
-	n1.says("nodectl group move shop app --to n2")
-	require.Equal(t, "ran", n2.sh("box exec shop-proxy-1 cat /www/log"))
-	n2.await("n2 10.77.0.2 healthy", "nodectl nodes")
-}

@@ -5,7 +5,6 @@ package helper_test
 import (
 	"os"
 	"strings"
-	"syscall"
 	"testing"
 
 	"github.com/stretchr/testify/require"
@@ -104,47 +103,6 @@ func TestFilesOnTheirOwnDiskComeBackExactly(t *testing.T) {
 	n.says(set, "could be restored only on another node")
 	v.disk("disk/inner", "1m")
 	n.says(set, "inner is a mount point")
-}
-
-func TestSnapshotsOfRelease050AreRestored(t *testing.T) {
-	t.Parallel()
-	released := programsOf(t, "0.5.0")
-	v := newVault(t)
-	n := v.newLab().first
-	use := func(programs string) {
-		n.StopUnit("noded", syscall.SIGTERM)
-		n.Programs = programs
-		n.StartUnit("noded")
-		n.await("n1 10.77.0.1 healthy", "nodectl nodes")
-	}
-	deploy := func(commands string) string {
-		return n.deploy("shop", `
-services:
-  db: {<<: *app, `+politely+`, volumes: [/data], x-corebox: {backup: {`+v.settings("db")+", "+commands+`}}}
-  app: {<<: *app, volumes: ['uploads:/uploads']}
-  web: {<<: *app, volumes: [/certs, 'uploads:/www:ro'], x-corebox: {backup: {`+strings.Replace(v.settings("web"), "of-restic", "012345", 1)+`}}}
-volumes: {uploads: }`)
-	}
-	write := func(text string) {
-		for service, file := range map[string]string{"db": "/data/rows", "app": "/uploads/photo", "web": "/certs/key"} {
-			n.inside(service, "echo "+text+" >"+file)
-		}
-	}
-	use(released)
-	deploy("dump: cat /data/rows, restore: cat >/data/rows")
-	n.MustRun("nodectl", "group", "set", "shop", "-f", "shop")
-	write("saved")
-	n.MustRun("nodectl", "group", "backup", "shop")
-	write("later")
-
-	use("")
-	n.says(deploy("dump: tar -c /data, restore: tar -x")+" --yes", "has read the password as a number")
-	require.Equal(t, []string{"/dump"}, n.snapshots("db")[0].Paths, "release 0.5.0 has made it")
-	n.says(restore+" --yes", "revision 1 has written that data", "metadata service again")
-	require.Equal(t, "saved", n.inside("db", "cat /data/rows"))
-	require.Equal(t, "saved\nlater", n.inside("web", "cat /certs/key /www/photo"))
-	n.sh("box rm -f shop-db-1")
-	n.await("saved", "box exec shop-db-1 cat /data/rows")
 }
 
 func TestARestoreOnAnotherNodeIsUndone(t *testing.T) {

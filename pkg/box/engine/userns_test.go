@@ -32,7 +32,7 @@ func TestSystemContainerHasUserNamespace(t *testing.T) {
 	if got, want := output(t, e, script, system("")), "1879048192 allow yes yes yes"; got != want {
 		t.Errorf("got %q, want %q", got, want)
 	}
-	// So were all system containers of version 0.1.0.
+	// So were all system containers of an earlier release.
 	if got, want := output(t, e, script, system("host")), "0 allow no no yes"; got != want {
 		t.Errorf("with --userns=host: %q, want %q", got, want)
 	}

@@ -77,7 +77,7 @@ func TestFilters(t *testing.T) {
 }
 
 // TestOneNameIsOneCall holds the library to upstream's interface. Package engine tests the
-// conversion of the joined names that version 0.1.0 stored.
+// conversion of the joined names that an earlier release stored.
 func TestOneNameIsOneCall(t *testing.T) {
 	if n, err := libseccomp.GetSyscallFromName("read write"); err == nil {
 		t.Errorf("two names have the number %d", n)

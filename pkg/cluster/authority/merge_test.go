@@ -76,7 +76,7 @@ func TestSurvivorsAgreeInAnyOrder(t *testing.T) {
 func TestMergeTakesNoForeignOrRetiredSigner(t *testing.T) {
 	first, stranger := get(pki.NewCA(nil)), get(pki.NewCA(nil))
 	second := get(pki.NewCA(first))
-	unsealed := func(ca *pki.CA, retired ...string) Testimony { // as 0.2.0 writes it
+	unsealed := func(ca *pki.CA, retired ...string) Testimony { // as an earlier release writes it
 		return Testimony{Trust: registry.Trust{CAs: pki.Encode(ca.Cert), Retired: retired}, CA: ca}
 	}
 	if _, _, err := Merge(unsealed(first), unsealed(stranger), time.Now()); err == nil {

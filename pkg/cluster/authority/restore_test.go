@@ -36,7 +36,7 @@ func TestSurvivorsRemindARestoredStore(t *testing.T) {
 			restore := f.backup()
 			get(f.Revoke(f.ctx, "alice"))
 			f.must(f.RevokeToken(f.ctx, t.ID()))
-			get(f.remove(f.ctx, target{name: "n2"})) // as release 0.8.0 does, without a new CA
+			get(f.remove(f.ctx, target{name: "n2"})) // as an earlier release does, without a new CA
 			get(f.Remove(f.ctx, "n3"))
 			known := f.state().trust
 			restore()

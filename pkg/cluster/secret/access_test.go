@@ -108,7 +108,7 @@ func TestProgress(t *testing.T) {
 	}
 }
 
-// Release 0.2.0 has no rule of its own for these keys, and hides this prefix.
+// An earlier release has no rule of its own for these keys, and hides this prefix.
 func TestValuesLieWhereEveryReleaseHidesThem(t *testing.T) {
 	if !strings.HasPrefix(layout.SecretValues, "/corebox/cluster/secrets/") {
 		t.Errorf("the values are in %s", layout.SecretValues)

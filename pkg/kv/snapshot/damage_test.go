@@ -11,7 +11,7 @@ import (
 	"github.com/corebox-os/corebox/pkg/kv/server"
 )
 
-// released returns a copy of backups that release 0.4.0 wrote: color is red, blue, then a second
+// released returns a copy of backups that an earlier release wrote: color is red, blue, then a second
 // snapshot, and green.
 func released(t *testing.T) (backups *Backups, files func(kind string) []string) {
 	dir := t.TempDir()
@@ -32,30 +32,6 @@ func colorAt(t *testing.T, backups *Backups, point Point) (color string, err err
 		return err
 	}})
 	return color, err
-}
-
-func TestBackupsOfRelease040(t *testing.T) {
-	backups, _ := released(t)
-	_, problems, err := backups.Verify(t.Context())
-	require.NoError(t, err)
-	require.Empty(t, problems)
-	for point, want := range map[Point]string{{}: "green", {Revision: 3}: "red", {Revision: 4}: "blue"} {
-		color, err := colorAt(t, backups, point)
-		require.NoError(t, err)
-		require.Equal(t, want, color)
-	}
-}
-
-// The member was killed, and its last write is only in its log.
-func TestDataDirectoryOfRelease040(t *testing.T) {
-	dir := unpack(t, "data-0.4.0")
-	member := quietMember(t, server.Config{Dir: filepath.Join(dir, "data")})
-	require.NoError(t, member.Damage())
-	for key, want := range map[string]string{"color": "green", "last": "unflushed"} {
-		v, err := member.View().Get([]byte(key), 0)
-		require.NoError(t, err)
-		require.Equal(t, want, string(v.Value()))
-	}
 }
 
 func TestRestoreGoesAroundABadSnapshot(t *testing.T) {

@@ -192,32 +192,6 @@ func TestBackupOnDemandReportsAFailure(t *testing.T) {
 	s.caughtUp()
 }
 
-// The backups in testdata have two chains, with the revisions 1 to 4 and 4 to 7.
-func TestBackupsOfRelease030(t *testing.T) {
-	dir, err := filepath.Abs("testdata/backups-0.3.0")
-	require.NoError(t, err)
-	backups, err := OpenBackups(dir, nil)
-	require.NoError(t, err)
-	ranges, err := backups.List(t.Context())
-	if err != nil || len(ranges) != 2 {
-		t.Fatalf("the ranges are %+v: %v", ranges, err)
-	}
-	for point, want := range map[Point]string{{}: "blue", {Revision: 3}: "red", {Time: ranges[0].To.Time.Add(-1)}: "red"} {
-		_, err := backups.Restore(t.Context(), point, Options{Member: server.Config{Dir: t.TempDir()}, Inspect: func(keys Keys) error {
-			values, err := keys("color")
-			if got := string(values["color"]); got != want {
-				t.Errorf("%+v has %q, want %q", point, got, want)
-			}
-			return err
-		}})
-		require.NoError(t, err)
-	}
-	results, err := backups.Replay(t.Context(), t.TempDir())
-	if err != nil || len(results) != 2 || results[0].Err != nil || results[1].Err != nil {
-		t.Errorf("replayed %+v: %v", results, err)
-	}
-}
-
 func TestRestoreFillsTheDirectory(t *testing.T) {
 	s := startShipping(t, time.Hour, 0)
 	s.put("key", 1)

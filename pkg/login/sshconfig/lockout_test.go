@@ -70,7 +70,7 @@ func TestFindLockout(t *testing.T) {
 	}
 }
 
-// 0.3.0 took these files whatever their modes and owners. The health check of an update looks for this text.
+// An earlier release took these files whatever their modes and owners. The health check of an update looks for this text.
 func TestLockoutByStrictModes(t *testing.T) {
 	key, err := ssh.NewPublicKey(ed25519.NewKeyFromSeed(make([]byte, 32)).Public())
 	if err != nil {

@@ -67,7 +67,7 @@ func TestPortsOfALoneNode(t *testing.T) {
 	closes()
 	opens("nodectl credentials --route direct ann")
 
-	// The record of a context of release 0.8.0 has no route.
+	// The record of a context of an earlier release has no route.
 	access := lone.Root.Access(local.OperatorFile)
 	access.DialContext = lone.Dial
 	require.NoError(t, access.Use(t.Context(), func(store *clientv3.Client) error {

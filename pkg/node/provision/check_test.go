@@ -68,7 +68,7 @@ func problems(t testing.TB) [][]string {
 		{file("/etc/containers/systemd/a.pod", "[Pod]"), "not supported: .pod files"},
 		{file("/etc/corebox/cluster.conf", "NAME"), "expected KEY=VALUE"},
 		{butane + "storage: {files: [{path: /etc/sudoers.d/a, mode: 0664, contents: {inline: 'a ALL=(ALL) NOPASSWD: ALL'}}]}", "sudo ignores"},
-		// 0.3.0 accepted these.
+		// An earlier release accepted these.
 		{file("/etc/sudoers.d/a", "Defaults log_output, fqdn\n+night ALL=NOPASSWD: ALL\na ALL=NOPASSWD: LOG_INPUT: ALL\n"),
 			"warning: storage.files.0.path: /etc/sudoers.d/a:1: not supported: Defaults fqdn", "warning: storage.files.0.path: /etc/sudoers.d/a:1",
 			"warning: storage.files.0.path: /etc/sudoers.d/a:2", "warning: storage.files.0.path: /etc/sudoers.d/a:3"},

@@ -199,7 +199,7 @@ func TestRunningNodeCannotBeEncrypted(t *testing.T) {
 	f.expect(t, "")
 }
 
-// Release 0.2.0 refuses a config that asks for encryption, and its owner may use the node anyway.
+// An earlier release refuses a config that asks for encryption, and its owner may use the node anyway.
 func TestStateThatAnOlderReleaseUsedIsNotErased(t *testing.T) {
 	const hostKey = "/var/lib/corebox/ssh/ssh_host_ed25519_key"
 	for _, login := range []string{keys + "core", "/var/home/core/.ssh/authorized_keys"} {

@@ -18,7 +18,6 @@ import (
 	"github.com/corebox-os/corebox/pkg/cluster/local"
 	"github.com/corebox-os/corebox/pkg/node/resolv"
 	"github.com/corebox-os/corebox/pkg/testbed/clustertest"
-	"github.com/corebox-os/corebox/scripts/checks"
 )
 
 // previousRelease is the one that a cluster can be mixed with.
@@ -84,33 +83,6 @@ func checkMixed(t *testing.T, c *clustertest.Cluster, earlierVersion, round stri
 				return fmt.Errorf("%s: %s does not list %s: %v\n%s", round, n.Name, table, err, output)
 			}
 			return nil
-		})
-	}
-}
-
-// TestAClusterOfEachReleaseOpens starts all nodes with this version at once, on what a release has stored.
-func TestAClusterOfEachReleaseOpens(t *testing.T) {
-	for _, release := range checks.Releases()[1:] { // the first had no clusters
-		t.Run(release, func(t *testing.T) {
-			earlier := earlierPrograms(t, release)
-			c := clustertest.New(t)
-			first := addWith(c, earlier)
-			first.MustRun("nodectl", "init", "--replicas", "3", "--label", "role=first")
-			token := first.MustRun("nodectl", "ticket", "--uses", "4")
-			for range 3 {
-				addWith(c, earlier).MustRun("nodectl", "join", token)
-			}
-			operator := credentials(first, "alice", "operator")
-			checkMixed(t, c, release, "before")
-
-			for _, n := range c.Nodes {
-				n.Programs = ""
-			}
-			powerCycleAll(c.Nodes...)
-			checkMixed(t, c, release, "after")
-			await(t, first, "kept", "kvctl", "get", "/before/n4")
-			await(t, first, "role=first", "nodectl", "nodes", "--credentials", operator)
-			addWith(c, "").MustRun("nodectl", "join", token)
 		})
 	}
 }

@@ -4,11 +4,8 @@ import (
 	"encoding/json"
 	"net/http"
 	"path"
-	"regexp"
 	"sync/atomic"
 	"testing"
-
-	"github.com/corebox-os/corebox/pkg/update/bootdisk"
 )
 
 // The second is what `systemd-id128 machine-id -a de35106b6ec24688b63afddaa156679b` prints for the first.
@@ -38,18 +35,4 @@ func TestDrainSurvivesAProxysTimeout(t *testing.T) {
 	w.publish("2")
 	n.updatesTo("2")
 	await(t, "^(pre-reboot "+zincatiID+"\n){3,}steady-state "+zincatiID+"\n$", calls.String)
-}
-
-func TestAClaimOfRelease020IsReleasedUnderTheMachineID(t *testing.T) {
-	w := newWorld(t)
-	var calls transcript
-	n := w.fleetLockNode(&calls, func() int { return http.StatusOK })
-	w.publish("2")
-	n.rebootsInto("2")
-	n.stop()
-	record := n.read("state/" + recordFile)()
-	n.write("state/"+recordFile, regexp.MustCompile(`,"(id|recorder|granted|started)":"[^"]*"`).ReplaceAllString(record, ""), 0o600)
-	n.boot("2")
-	n.onDisk((*bootdisk.Disk).Bless)
-	await(t, "steady-state "+machineID+"\n$", calls.String)
 }

@@ -51,7 +51,7 @@ type node struct {
 	prepare     func(*bootdisk.Disk) // may be nil
 }
 
-// newNode installs versions without GRUB, as 0.2.0 does. The first one runs.
+// newNode installs versions without GRUB, as an earlier release does. The first one runs.
 func newNode(t *testing.T, all releases, sector int, versions ...string) *node {
 	return install(t, all, sector, nil, versions)
 }
@@ -74,7 +74,7 @@ func install(t *testing.T, all releases, sector int, grub []byte, versions []str
 	require.NoError(t, layout.Write(m, plan))
 	files, err := plan.Files()
 	require.NoError(t, err)
-	if len(versions) == 1 && grub == nil { // as 0.1.0 installs it
+	if len(versions) == 1 && grub == nil { // as an earlier release installs it
 		files = slices.DeleteFunc(files, func(f fat.File) bool { return f.Path == esp.LastResortFile })
 	}
 	require.NoError(t, fat.Format(io.NewOffsetWriter(m, gpt.Align), fat.Volume{Size: espSize, Sector: sector, Label: "ESP", Time: layout.Epoch}, files))

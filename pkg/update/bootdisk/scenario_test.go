@@ -14,7 +14,7 @@ const (
 type scenario struct{ name, installed, script string }
 
 // bootScenarios depend on how systemd-boot chooses. TestSystemdBoot runs them in QEMU too.
-// A rename to "+3" is what the bless of 0.1.0 does.
+// A rename to "+3" is what the bless of an earlier release does.
 func bootScenarios() []scenario {
 	return []scenario{
 		{"failed update", "1", `stage 2; boot 1; state good staged 1; activate; names 1.efi 2+3-0.efi

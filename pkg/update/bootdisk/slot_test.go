@@ -41,7 +41,7 @@ func TestWhatTheNamesOfTheSlotsMean(t *testing.T) {
 		// A rename by hand outweighs the record.
 		{"1+2-1.efi good", "2+3.efi failed", "good trial: 2+3-0.efi 1.efi"},
 
-		// 0.1.0 blesses without a record.
+		// An earlier release blesses without a record.
 		{"2+3.efi trial", "1.efi good", "good good: 2+3.efi 1.efi"},
 		{"2+2-1.efi good", "1+3.efi trial", "good good: 2+3.efi 1.efi"},
 

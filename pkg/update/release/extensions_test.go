@@ -20,7 +20,7 @@ import (
 const zfsImage = "extensions/corebox-zfs.sysext.raw"
 
 // extendedSlot has one extension, whose image holds "zfs" and the version. The catalog is in the
-// format of 0.5.0, with a field of some later release.
+// format of an earlier release, with a field of some later release.
 func extendedSlot(t *testing.T, version string) string {
 	need.Programs(t, "mkfs.erofs")
 	image, tree := []byte("zfs"+version), t.TempDir()

@@ -14,7 +14,7 @@ import (
 	"github.com/corebox-os/corebox/scripts/internal/sequence"
 )
 
-// TestAFallbackInTheMiddleOfAMove gives nodes the programs of release 0.9.0, without the reboot of a real fallback. The
+// TestAFallbackInTheMiddleOfAMove gives nodes the programs of version.Previous, without the reboot of a real fallback. The
 // witness checks that the database never runs twice, and loses no record.
 func TestAFallbackInTheMiddleOfAMove(t *testing.T) {
 	o := newOperator(lab.New(t), sequence.Build(t), "10s")

@@ -9,7 +9,7 @@ import (
 	"github.com/corebox-os/corebox/scripts/internal/sequence"
 )
 
-// TestAFallbackAndTheWayBack gives a node the programs of release 0.9.0. Its next boot has this release again, with the
+// TestAFallbackAndTheWayBack gives a node the programs of version.Previous. Its next boot has this release again, with the
 // file and the key of before. TestClusterUpgradesInTheTunnel in scripts/e2e/vm has a real fallback.
 func TestAFallbackAndTheWayBack(t *testing.T) {
 	w := newWorld(t).(*world)

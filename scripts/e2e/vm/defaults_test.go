@@ -114,7 +114,7 @@ func TestDefaults(t *testing.T) {
 	})
 	t.Run("reboot", func(t *testing.T) {
 		n := n.in(t)
-		n.run("sudo rm /etc/localtime; sudo mkdir /etc/localtime") // as a container left it in 0.2.0
+		n.run("sudo rm /etc/localtime; sudo mkdir /etc/localtime") // as a container left it in an earlier release
 		n.powerCycle()
 		n.prints(settled, "", greeted, "hello", "head -c 4 /etc/localtime", "TZif", "ls /media; sysctl -n vm.swappiness", "new\n7")
 	})

@@ -20,7 +20,7 @@ import (
 )
 
 // cloneWithOldPins makes $1/clone, a clone of this checkout's files that is one commit behind its origin. That
-// commit raises the version. The packages that both pin are those of release 0.6.0, so Debian has fixes for them.
+// commit raises the version. The packages that both pin are those of an earlier release, so Debian has fixes for them.
 const cloneWithOldPins = `
 commit() { git add -A; git -c user.name=Owner -c user.email=owner@example.org commit -qm "$1"; }
 git init -q "$1/origin"

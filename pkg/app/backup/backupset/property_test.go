@@ -70,7 +70,7 @@ func randomRun(random *rand.Rand, cluster string, has080 bool) run {
 	return r
 }
 
-// Each seed has either forks or the snapshots of 0.8.0, which does not record enough to tell every fork from a recovery.
+// Each seed has either forks or the snapshots of an earlier release, which does not record enough to tell every fork from a recovery.
 func TestARestoreTakesTheLastWholeBackupOrAsks(t *testing.T) {
 	var taken, asked, expired int
 	for seed := range uint64(40) {

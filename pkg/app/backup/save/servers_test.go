@@ -96,7 +96,7 @@ func TestADumpThatWorksMakesUpForTheFiles(t *testing.T) {
 	require.Equal(t, 4, takenDump{id: "1", tables: 4}.limit(5), "a table was created after the dump of the first attempt")
 }
 
-func TestRelease070FindsTheSizeOfADumpInItsTag(t *testing.T) {
+func TestTheSizeInTheTagCountsTheDump(t *testing.T) {
 	b := backupOfPostgres(t, 1)
 	b.capture.bytes, b.capture.content, b.taken = 23_000_000, 8000, takenDump{id: "1", bytes: 50_000}
 	s := transfer.Snapshot{Tags: b.tags("", backupset.ID{})}
@@ -125,7 +125,7 @@ func TestWhatCountsAsShrunk(t *testing.T) {
 		"server=Postgres tables=23 content=40000":                                      "23 tables",
 		"server=Postgres content=40000 dump=1 dumped=2000000":                          "2.0M",
 		"server=Postgres content=2000000":                                              "2.0M",
-		"dump=1 bytes=2000000":                                                         "2.0M", // of release 0.7.0
+		"dump=1 bytes=2000000":                                                         "2.0M", // of an earlier release
 		"content=2000000":                                                              "",     // the service was stopped, so all its files counted
 	} {
 		require.Equal(t, want, b.sizes().ShrinkageFrom(backuptest.Tagged("", tags)), tags)

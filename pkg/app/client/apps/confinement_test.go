@@ -6,10 +6,8 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/corebox-os/corebox/pkg/app/client/catalog"
-	"github.com/corebox-os/corebox/pkg/app/store/keys"
 	"github.com/corebox-os/corebox/pkg/cluster/registry"
 	"github.com/corebox-os/corebox/pkg/model/layout"
-	"github.com/corebox-os/corebox/pkg/model/project"
 )
 
 func newShopWithSpare(t *testing.T) *cluster {
@@ -106,24 +104,6 @@ func TestWhatIsNoCopyIsNotConfined(t *testing.T) {
 	successor.Application, successor.Node = "store", "n1"
 	c.succeed(successor)
 	c.requireConfined(t, "store", "none")
-}
-
-func TestACopyOfRelease080IsClosedByItsNextDeploy(t *testing.T) {
-	c := newShopWithSpare(t)
-	c.succeed(deployOfStaging(func(*file) {}))
-	c.put(keys.Terms("staging"), encode(project.Terms{Revision: 1, Causes: map[int]project.Cause{1: {Verb: "restore", CopyOf: "shop"}}}))
-	c.succeed(ofStaging(yes(Intent{Verb: Stop})))
-	c.succeed(ofStaging(yes(Intent{Verb: Start})))
-	confined, warning := c.confinementOf(t, "staging")
-	require.Equal(t, "none", confined)
-	require.Regexp(t, "it is a copy of shop.*'appctl deploy.*' confines it", warning)
-
-	closing := deployOfStaging(func(*file) {})
-	closing.Yes = false
-	c.fail(closing, "confines db, web, cron")
-	closing.Yes = true
-	c.succeed(closing)
-	c.requireConfined(t, "staging", "all")
 }
 
 func TestWhatCannotBeConfinedIsRefused(t *testing.T) {

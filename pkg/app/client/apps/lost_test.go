@@ -21,7 +21,7 @@ import (
 func (c *cluster) lose() {
 	lost, _, err := registry.Get(c.t.Context(), c.store, "n1")
 	require.NoError(c.t, err)
-	c.put(layout.Groups+"lost/n1", []byte(`{"node": `+string(encode(lost))+`}`)) // as release 0.8.0 has written it
+	c.put(layout.Groups+"lost/n1", []byte(`{"node": `+string(encode(lost))+`}`)) // as an earlier release has written it
 	c.powerOff("n1")
 	c.delete(layout.Nodes + "n1")
 	c.delete(layout.Progress + "n1")

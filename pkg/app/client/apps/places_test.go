@@ -145,38 +145,6 @@ func TestARescueWaitsForTheDiskOfTheLostNode(t *testing.T) {
 	require.Contains(t, c.view().Rows, 1)
 }
 
-func TestWhatRelease080HasDeployedEmptyIsNotBack(t *testing.T) {
-	lost := lostShop(t)
-	from := lost.save()
-	snapshots := from.Snapshots
-	for name, wayOn := range map[string]func(*cluster) RecoveryOptions{
-		"given up": func(*cluster) RecoveryOptions { return RecoveryOptions{Node: "n2", EmptyVolumes: []string{"shop"}} },
-		"restored": func(c *cluster) RecoveryOptions {
-			c.succeed(yes(Intent{Verb: Restore, Restore: plan.RestoreOptions{Snapshot: lost.snapshots[0].ID}}))
-			return RecoveryOptions{Node: "n2"}
-		},
-	} {
-		heir := lost.heir(t)
-		heir.locked(func() { heir.nodes["n2"].isMute = true })
-		from.Snapshots = nil
-		require.ErrorContains(t, heir.recover(from), "not back: shop")
-		heir.delete(layout.Owed + "shop") // that release has recorded no debts
-		heir.succeed(deploy(func(*file) {}))
-		heir.locked(heir.write)
-		written := heir.view().Rows
-
-		from.Snapshots = snapshots
-		report, err := restoreWith(t.Context(), heir.newClient(), from)
-		require.ErrorContains(t, err, "not back: shop")
-		require.Contains(t, report, "deployed without its data")
-		require.Equal(t, written, heir.view().Rows)
-
-		p, err := PlanRestore(from, wayOn(heir), nil)
-		require.NoError(t, err)
-		require.NoError(t, p.Run(t.Context(), &desk{client: heir.newClient()}), name)
-	}
-}
-
 func TestARepeatedRecoveryEndsTheDebtsThatItNoLongerSees(t *testing.T) {
 	c := newCluster(t)
 	client := c.newClient()

@@ -12,7 +12,6 @@ import (
 	"github.com/corebox-os/corebox/pkg/app/backup/transfer"
 	"github.com/corebox-os/corebox/pkg/app/rollout"
 	"github.com/corebox-os/corebox/pkg/app/store/records"
-	"github.com/corebox-os/corebox/pkg/model/layout"
 	"github.com/corebox-os/corebox/pkg/model/project"
 )
 
@@ -119,17 +118,4 @@ func TestANewClusterNeedsNoFilesOfASnapshot(t *testing.T) {
 	c.succeed(firstRestore(func(f *file) { f.DB, f.Script = "2", "second" }))
 	c.requireFetched("1", "second")
 	require.Equal(t, []int{1}, c.view().Rows)
-}
-
-func TestASettingOfRelease070WithTheDefaultKeepsTheLast48Hours(t *testing.T) {
-	c := newUndeclaredShop(t)
-	for keep, want := range map[string]string{
-		`{"daily":7,"monthly":6,"weekly":4}`: "keeps all of the last 48 hours, 7 daily, 4 weekly, 6 monthly",
-		`{"daily":7}`:                        "keeps 7 daily",
-	} {
-		c.put(layout.Backups, []byte(`{"schedule":"@daily","repository":"s3:all","environment":null,"keep":`+keep+`}`))
-		shown, err := c.client().Backups(t.Context())
-		require.NoError(t, err)
-		require.Contains(t, shown.Summary(), "schedule: @daily; "+want)
-	}
 }

@@ -11,7 +11,7 @@ import (
 	"github.com/corebox-os/corebox/pkg/model/project"
 )
 
-// deployed returns a definition of release 0.8.0 as the reader makes it now.
+// deployed returns a definition of an earlier release as the reader makes it now.
 func deployed(t *testing.T, s Service) Service {
 	all := []project.Service{s.WithEgress(s.DefaultEgress())}
 	require.NoError(t, exposure.Close(all))

@@ -88,7 +88,7 @@ func TestAServiceThatHasLostItsDiskCanBeStoppedAndNotStarted(t *testing.T) {
 	db.Digest, web.Digest = "db", "web"
 	f := trialOf(db, web)
 	f.Record.NoteSettled(f.Request)
-	f.Record.Data["db"] = state.Data{File: datarecord.File{Disks: map[string]string{"/srv/disk/db": "/srv/disk"}}} // as release 0.8.0 has it
+	f.Record.Data["db"] = state.Data{File: datarecord.File{Disks: map[string]string{"/srv/disk/db": "/srv/disk"}}} // as an earlier release has it
 	f.Disks, f.Preview = mounted("/srv/disk/db", "/"), true
 	f.Services[0].Changed = false
 	require.ErrorContains(t, planOf(t, f).Refusal(), "has lost /srv/disk/db")

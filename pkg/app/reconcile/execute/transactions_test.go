@@ -373,7 +373,7 @@ func TestNothingStartsOrOpensUntilTheDataIsBack(t *testing.T) {
 func TestAnApplicationWithoutATransactionIsOpened(t *testing.T) {
 	u := newUpgrade(t, sickDatabase)
 	require.Error(t, u.try(t.Context()))
-	u.record.Transaction = state.Transaction{} // as release 0.8.0 leaves it
+	u.record.Transaction = state.Transaction{} // as an earlier release leaves it
 	require.NoError(t, u.end(t.Context(), false, spec.Boot))
 	require.False(t, u.isClosed)
 	require.Equal(t, 2, u.disk[secondDisk].format)

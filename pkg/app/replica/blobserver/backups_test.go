@@ -87,6 +87,6 @@ func TestTheDataNodeInARevisionGetsThePassword(t *testing.T) {
 	}
 	revision.Services[0].DataNode = project.DataNode{Node: "n1", Machine: "n1"} // which the document lacks
 	require.Equal(t, http.StatusOK, ask())
-	revision.Services = nil // as the nodectl of release 0.3.0 leaves it
+	revision.Services = nil // as the nodectl of an earlier release leaves it
 	require.Equal(t, http.StatusForbidden, ask())
 }

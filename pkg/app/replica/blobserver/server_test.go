@@ -196,7 +196,7 @@ func TestOnlyOldUnusedImagesAreDeleted(t *testing.T) {
 	}
 	f.ask(f.as(layout.Operator), http.MethodHead, "shop/"+blobstore.Blobs+"/"+records.Digest([]byte("about to be used")), "")
 	earlier := f.revision(1, "", project.Entry{Blobs: []string{records.Digest([]byte("in the history"))}})
-	earlier.Services = nil // as the nodectl of release 0.3.0 leaves it
+	earlier.Services = nil // as the nodectl of an earlier release leaves it
 	used, err := f.server.usedBlobs(t.Context(), map[string]rollout.Group{"shop": {Revisions: []rollout.Revision{earlier, f.revision(2, "", project.Entry{})}}})
 	require.NoError(f, err)
 	f.server.blobs().Sweep(used)

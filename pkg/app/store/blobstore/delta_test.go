@@ -67,8 +67,8 @@ func TestABlobTravelsWholeIfItsDeltaFails(t *testing.T) {
 	contents := noise(2, 300<<10)
 	base, blob := archiveOf(contents, 1000), archiveOf(append(contents, 'x'), 1000)
 	for name, accident := range map[string]func(Store, *Gathered){
-		"the replica runs 0.8.0": func(_ Store, g *Gathered) { g.Pieces = nil },
-		"the base is deleted":    func(s Store, _ *Gathered) { _ = os.Remove(s.File("shop", digestOf(base))) },
+		"the replica sends no pieces": func(_ Store, g *Gathered) { g.Pieces = nil },
+		"the base is deleted":         func(s Store, _ *Gathered) { _ = os.Remove(s.File("shop", digestOf(base))) },
 		"the base is damaged": func(s Store, _ *Gathered) {
 			_ = os.WriteFile(s.File("shop", digestOf(base)), noise(3, len(base)), 0o600)
 		},

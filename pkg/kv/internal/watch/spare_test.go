@@ -93,7 +93,7 @@ func TestIdleHubHoldsNoOldStore(t *testing.T) {
 	}
 }
 
-// Release 0.2.0 did not store the deletions of the revision that it compacted at.
+// An earlier release did not store the deletions of the revision that it compacted at.
 func TestWatchFromAnIncompleteRevisionIsCancelled(t *testing.T) {
 	kept := mvcc.NewVersion([]byte("b"), nil, 2, 2, 0, 1, 0)
 	second := mvcc.NewVersion([]byte("c"), nil, 4, 4, 1, 1, 0)

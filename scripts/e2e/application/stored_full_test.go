@@ -4,15 +4,49 @@ package application
 
 import (
 	"encoding/json"
+	"io"
 	"slices"
+	"strings"
 	"testing"
 
 	v1 "github.com/google/go-containerregistry/pkg/v1"
 	"github.com/stretchr/testify/require"
 
 	"github.com/corebox-os/corebox/pkg/app/client/facts"
+	"github.com/corebox-os/corebox/scripts/internal/lab"
 	"github.com/corebox-os/corebox/scripts/internal/sequence"
 )
+
+// TestAProjectOfRelease040KeepsRunning replaces the programs under a project, without the reboot of a real update.
+func TestAProjectOfRelease040KeepsRunning(t *testing.T) {
+	t.Setenv("COREBOX_TEST_RELEASE", "0.4.0")
+	released := sequence.Build(t)
+	o := newOperator(lab.NewOf(t, released), released, "10s")
+	first, second := o.Nodes[0], o.Nodes[1]
+	o.Write(o.Dir+"/shop/compose.yaml", o.Read("testdata/deploy.yaml"))
+	o.deploy(first, "1")
+	o.awaitShop(first, "1")
+	started := len(o.witness.instances)
+
+	o.binary = o.Source + "/build/corebox"
+	for _, n := range o.Nodes {
+		o.Host("cp", o.binary, n.Dir+"/var/corebox")
+		n.Run(`mount --bind /var/corebox "$(realpath /usr/bin/noded)"; systemctl restart boxd kvd noded`)
+		n.Run("box group compose boot")
+		first.AwaitLines(3, " healthy +voter", "nodectl nodes")
+	}
+	output, err := o.set(first, "1")
+	require.Error(t, err, output)
+	require.Contains(t, output, "closes these ports to other hosts: 5432/tcp")
+	o.awaitShop(first, "1")
+	require.Len(t, o.witness.instances, started, "a container has started again")
+
+	// The order of a move comes from what that release stored.
+	o.witness.givenUp["db"] = true
+	o.deploy(second, "1", "--empty-volumes", "db", "--yes")
+	o.awaitShop(second, "1")
+	require.Contains(t, strings.Fields(first.Run("docker volume ls -q")), "shop_data")
+}
 
 // releasedProject has more files than fit the definitions in a snapshot.
 const releasedProject = `
@@ -99,4 +133,49 @@ func TestTheBackupsOfRelease070(t *testing.T) {
 		require.NotContains(o.T, o.appctl(dir, "backup"), "shrunk")
 		o.appctl(dir, "status")
 	})
+}
+
+func TestRecoverAClusterOfRelease080(t *testing.T) { recoverAClusterOf(t, "0.8.0") }
+func TestRecoverAClusterOfRelease090(t *testing.T) { recoverAClusterOf(t, "0.9.0") }
+
+// recoverAClusterOf has two labs, one after the other. Only the destination and the applications' image
+// outlast the first, so restic's tag has another digest.
+func recoverAClusterOf(t *testing.T, release string) {
+	archive := t.TempDir() + "/layer.tar"
+	var old *estate
+	var saved string
+	hasSaved := t.Run("the release saves", func(t *testing.T) {
+		t.Setenv("COREBOX_TEST_RELEASE", release)
+		old = newEmptyEstate(t, new(destination), nil)
+		old.settle()
+		for _, step := range []string{"misdate shop ahead", "backup shop", "backup blog", "deploy wiki 2 0", "stop blog", "write shop"} {
+			old.Check(old.Do(step))
+		}
+		require.Empty(t, old.violations)
+		var err error
+		saved, err = old.save()
+		old.Check(err)
+		layer, err := old.image.Uncompressed()
+		old.Check(err)
+		content, err := io.ReadAll(layer)
+		old.Check(err)
+		old.Check(layer.Close())
+		old.Write(archive, string(content))
+	})
+	require.True(t, hasSaved)
+
+	t.Setenv("COREBOX_TEST_RELEASE", "")
+
+	w := newEmptyEstate(t, old.destination, old.layerOf(archive))
+	w.tenants, w.born, w.secret, w.step = old.tenants, old.born, old.secret, "restore"
+	successor, _ := w.successorOf(nil, "new", false)
+	w.members = append(w.members, successor)
+	for _, each := range w.tenants {
+		each.node = successor
+	}
+	r := &rescue{estate: w, successor: successor, words: restoreOn(successor), lost: w.all(), clusterSnapshot: saved}
+	r.goBack()
+	w.Check(r.run("once"))
+	w.Check(w.Do("backup shop"))
+	w.Check(w.Finish())
 }

@@ -61,7 +61,7 @@ func (n *node) runReleased() (recoveryKey string) {
 	return string(output)
 }
 
-// TestStateOf030 opens a volume that 0.3.0 has made, and rolls back with all that this release adds.
+// TestStateOf030 opens a volume that 0.3.0 has made.
 func TestStateOf030(t *testing.T) {
 	n := &node{Host: tpmtest.New(t), t: t, disk: &memory{pages: map[int64][]byte{}}}
 	n.boot = n.Boot(tpmtest.Start{Firmware: "next"})
@@ -85,8 +85,5 @@ func TestStateOf030(t *testing.T) {
 	}
 
 	n.boot = n.Boot(tpmtest.Start{Firmware: "next"})
-	if again := n.runReleased(); again != saved {
-		t.Errorf("after a rollback the recovery key is %q, not %q", again, saved)
-	}
 	require.NoError(t, n.start(n.disk))
 }

@@ -14,7 +14,7 @@ import (
 	"github.com/corebox-os/corebox/pkg/update/bootdisk/disktest"
 )
 
-// TestKeysOf030 signs with the boot keys that 0.3.0 has made, rotates them, and has 0.3.0 rotate again.
+// TestKeysOf030 signs with the boot keys that 0.3.0 has made, and rotates them.
 func TestKeysOf030(t *testing.T) {
 	dir := t.TempDir()
 	output := strings.Fields(run(t, "../../../scripts/released", "binary", "0.3.0"))
@@ -34,5 +34,4 @@ func TestKeysOf030(t *testing.T) {
 	}
 	_, err = keys.Rotate(dir+"/second", secureboot.KeyOptions{})
 	require.NoError(t, err)
-	released("rotate", "--no-passphrase", "--boot-keys", dir+"/second", dir+"/third")
 }

@@ -9,14 +9,15 @@ import (
 	"testing"
 	"time"
 
+	"github.com/corebox-os/corebox/pkg/base/version"
 	"github.com/corebox-os/corebox/pkg/testbed/enginetest"
 )
 
-// TestReleasedDatabases lets the released boxd and this engine take turns with one data
+// TestReleasedDatabases lets the boxd of the previous release and this engine take turns with one data
 // directory, as in an update, a rollback and another update.
 func TestReleasedDatabases(t *testing.T) {
 	s := &storedEngine{t: t, config: enginetest.Config(t)}
-	build := exec.Command("../../../scripts/released", "binary")
+	build := exec.Command("../../../scripts/released", "binary", version.Previous)
 	build.Stderr = t.Output()
 	dir, err := build.Output()
 	s.check(err)

@@ -11,6 +11,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/corebox-os/corebox/pkg/testbed/clustertest"
+	"github.com/corebox-os/corebox/scripts/checks"
 )
 
 // stored returns what a replica's own programs show of the cluster's secrets, groups, credentials,
@@ -84,5 +85,32 @@ func checkStored(t *testing.T, release string) {
 		a.MustRun("nodectl", "secret", "list", "--credentials", alice)
 		setValue("value-" + strings.Repeat("x", i))
 		setBase("text-" + strings.Repeat("x", i))
+	}
+}
+
+// TestAClusterOfEachReleaseOpens starts all nodes with this version at once, on what a release has stored.
+func TestAClusterOfEachReleaseOpens(t *testing.T) {
+	for _, release := range checks.Releases()[1:] { // the first had no clusters
+		t.Run(release, func(t *testing.T) {
+			earlier := earlierPrograms(t, release)
+			c := clustertest.New(t)
+			first := addWith(c, earlier)
+			first.MustRun("nodectl", "init", "--replicas", "3", "--label", "role=first")
+			token := first.MustRun("nodectl", "ticket", "--uses", "4")
+			for range 3 {
+				addWith(c, earlier).MustRun("nodectl", "join", token)
+			}
+			operator := credentials(first, "alice", "operator")
+			checkMixed(t, c, release, "before")
+
+			for _, n := range c.Nodes {
+				n.Programs = ""
+			}
+			powerCycleAll(c.Nodes...)
+			checkMixed(t, c, release, "after")
+			await(t, first, "kept", "kvctl", "get", "/before/n4")
+			await(t, first, "role=first", "nodectl", "nodes", "--credentials", operator)
+			addWith(c, "").MustRun("nodectl", "join", token)
+		})
 	}
 }
