@@ -13,6 +13,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/corebox-os/corebox/pkg/base/netx"
+	"github.com/corebox-os/corebox/pkg/base/nft"
 	"github.com/corebox-os/corebox/pkg/base/thread"
 	"github.com/corebox-os/corebox/pkg/box/entrance"
 )
@@ -46,52 +47,42 @@ func (e Entrance) WriteInside(namespace *os.File) error {
 }
 
 // fill refuses with an error, after which the proxy tries again and other clients fail at once.
-func (e Entrance) fill(w writer) {
-	accept := verdict(expr.VerdictAccept)
-	input := w.base("input", nftables.ChainHookInput, nftables.ChainPriorityFilter)
-	admitted := append(passes(), arrivesThrough("lo"), isReply(), protocol(unix.IPPROTO_ICMP), protocol(unix.IPPROTO_ICMPV6))
+func (e Entrance) fill(w nft.Writer) {
+	accept := nft.Accept()
+	input := w.Filter("input", nftables.ChainHookInput, nftables.ChainPriorityFilter)
+	admitted := append(passes(), nft.ArrivesThrough("lo"), nft.IsReply(), nft.Protocol(unix.IPPROTO_ICMP), nft.Protocol(unix.IPPROTO_ICMPV6))
 	for _, address := range e.Own {
-		admitted = append(admitted, comesFrom(address))
+		admitted = append(admitted, nft.From(address))
 	}
 	if e.State == entrance.Draining {
-		admitted = append(admitted, hasState(expr.CtStateBitESTABLISHED), slices.Concat(protocol(unix.IPPROTO_TCP), not(hasSYN())))
+		admitted = append(admitted, nft.HasState(expr.CtStateBitESTABLISHED), slices.Concat(nft.Protocol(unix.IPPROTO_TCP), nft.Not(nft.IsFirstSegment())))
 	}
 	for _, packets := range admitted {
-		w.rule(input, packets, accept)
+		w.Rule(input, packets, accept)
 	}
-	w.rule(input, hasState(expr.CtStateBitINVALID), verdict(expr.VerdictDrop)) // an error for a late segment might end an outgoing connection
-	w.rule(input, protocol(unix.IPPROTO_TCP), reset())
-	w.confine(input, nil)
+	w.Rule(input, nft.HasState(expr.CtStateBitINVALID), nft.Drop()) // an error for a late segment might end an outgoing connection
+	w.Rule(input, nft.Protocol(unix.IPPROTO_TCP), reset())
+	rejectAllBut(w, input, nil)
 	if e.State == entrance.Draining {
 		return
 	}
 
 	// UDP has no connection that Disconnect could end, and a late response may acknowledge what the new version has written.
-	output := w.base("output", nftables.ChainHookOutput, nftables.ChainPriorityFilter)
-	w.rule(output, leavesThrough("lo"), accept)
+	output := w.Filter("output", nftables.ChainHookOutput, nftables.ChainPriorityFilter)
+	w.Rule(output, nft.LeavesThrough("lo"), accept)
 	for _, address := range e.Own {
-		w.rule(output, goesTo(address), accept)
+		w.Rule(output, nft.To(address), accept)
 	}
-	w.rule(output, protocol(unix.IPPROTO_UDP), isReply(), verdict(expr.VerdictDrop))
-}
-
-func isReply() match {
-	const reply = 1 // IP_CT_DIR_REPLY
-	return equals(&expr.Ct{Key: expr.CtKeyDIRECTION, Register: register}, []byte{reply})
+	w.Rule(output, nft.Protocol(unix.IPPROTO_UDP), nft.IsReply(), nft.Drop())
 }
 
 // passes match the packets of entrance.Dialer. The offsets are those of RFC 791 and RFC 8200.
-func passes() []match {
-	header := func(offset, size uint32) expr.Any {
-		return &expr.Payload{DestRegister: register, Base: expr.PayloadBaseNetworkHeader, Offset: offset, Len: size}
-	}
-	family := func(number byte) match { return equals(meta(expr.MetaKeyNFPROTO), []byte{number}) }
-	ttl := []byte{entrance.PassTTL}
-	dscp4 := hasBits(header(1, 1), []byte{0xfc}, []byte{entrance.PassDSCP << 2})
-	dscp6 := hasBits(header(0, 2), []byte{0x0f, 0xc0}, binary.BigEndian.AppendUint16(nil, entrance.PassDSCP<<6))
-	return []match{
-		slices.Concat(family(unix.NFPROTO_IPV4), equals(header(8, 1), ttl), dscp4),
-		slices.Concat(family(unix.NFPROTO_IPV6), equals(header(7, 1), ttl), dscp6),
+func passes() []nft.Match {
+	dscp4 := nft.Network(1, 1).Masked(0xfc).Is(entrance.PassDSCP << 2)
+	dscp6 := nft.Network(0, 2).Masked(0x0f, 0xc0).Is(binary.BigEndian.AppendUint16(nil, entrance.PassDSCP<<6)...)
+	return []nft.Match{
+		slices.Concat(nft.Family(false), nft.Network(8, 1).Is(entrance.PassTTL), dscp4),
+		slices.Concat(nft.Family(true), nft.Network(7, 1).Is(entrance.PassTTL), dscp6),
 	}
 }
 

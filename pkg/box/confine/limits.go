@@ -8,10 +8,10 @@ import (
 	"slices"
 
 	"github.com/google/nftables"
-	"github.com/google/nftables/binaryutil"
 	"github.com/google/nftables/expr"
 	"golang.org/x/sys/unix"
 
+	"github.com/corebox-os/corebox/pkg/base/nft"
 	"github.com/corebox-os/corebox/pkg/base/ruleset"
 	"github.com/corebox-os/corebox/pkg/model/layout"
 )
@@ -58,7 +58,7 @@ func (l Limits) IsEmpty() bool { return len(l.Clients)+len(l.Sites)+len(l.Marked
 
 // Commit replaces the node's table in one transaction.
 func (l Limits) Commit() (ruleset.Seal, error) {
-	seal, err := commit(limitsTable, !l.IsEmpty(), func(w writer) {
+	seal, err := commit(limitsTable, !l.IsEmpty(), func(w nft.Writer) {
 		l.limit(w)
 		l.guardSites(w)
 	})
@@ -69,81 +69,74 @@ func (l Limits) Commit() (ruleset.Seal, error) {
 }
 
 // limit comes AFTER the translation of published ports, so it sees which container a connection leads to.
-func (l Limits) limit(w writer) {
-	verdicts := map[string]match{"": verdict(expr.VerdictAccept)}
+func (l Limits) limit(w nft.Writer) {
+	verdicts := map[string]nft.Action{"": nft.Accept()}
 	for _, name := range slices.Sorted(maps.Keys(l.Policies)) {
-		c := w.chain(fmt.Sprint("policy-", len(verdicts)))
+		c := w.Chain(fmt.Sprint("policy-", len(verdicts)))
 		l.Policies[name].fill(w, c)
-		verdicts[name] = goTo(c)
+		verdicts[name] = nft.Goto(c.Name)
 	}
-	bridges, cgroups := w.chain("bridges"), w.chain("cgroups")
+	bridges, cgroups := w.Chain("bridges"), w.Chain("cgroups")
 	for _, c := range l.Clients {
 		if c.IsKeptFromStore {
-			w.rule(cgroups, isIn(c.Cgroup), opensTCP(), toPort(layout.ClientPort), goesToType(unix.RTN_LOCAL), reset())
+			w.Rule(cgroups, isIn(c.Cgroup), nft.OpensTCP(), nft.ToPort(layout.ClientPort), nft.ToLocal(), reset())
 		}
 		switch {
 		case c.Bridge == "":
-			w.rule(cgroups, isIn(c.Cgroup), verdicts[c.Policy])
+			w.Rule(cgroups, isIn(c.Cgroup), verdicts[c.Policy])
 		case c.Address.IsValid():
-			w.rule(bridges, arrivesThrough(c.Bridge), comesFrom(c.Address), verdicts[c.Policy])
+			w.Rule(bridges, nft.ArrivesThrough(c.Bridge), nft.From(c.Address), verdicts[c.Policy])
 		default:
-			w.rule(bridges, arrivesThrough(c.Bridge), verdicts[c.Policy])
+			w.Rule(bridges, nft.ArrivesThrough(c.Bridge), verdicts[c.Policy])
 		}
 	}
-	w.rule(w.base("forward", nftables.ChainHookForward, nftables.ChainPriorityFilter), isNew(), goTo(bridges))
-	w.rule(w.base("input", nftables.ChainHookInput, nftables.ChainPriorityFilter), isNew(), goTo(bridges))
-	w.rule(w.base("output", nftables.ChainHookOutput, nftables.ChainPriorityFilter), isNew(), goTo(cgroups))
+	w.Rule(w.Filter("forward", nftables.ChainHookForward, nftables.ChainPriorityFilter), isNew(), nft.Goto(bridges.Name))
+	w.Rule(w.Filter("input", nftables.ChainHookInput, nftables.ChainPriorityFilter), isNew(), nft.Goto(bridges.Name))
+	w.Rule(w.Filter("output", nftables.ChainHookOutput, nftables.ChainPriorityFilter), isNew(), nft.Goto(cgroups.Name))
 }
 
-func (p Policy) fill(w writer, c *nftables.Chain) {
+func (p Policy) fill(w nft.Writer, c *nftables.Chain) {
 	const dns = 53
 	for _, address := range p.Metadata {
-		w.rule(c, goesTo(address), opensTCP(), not(toPort(dns)), reset())
+		w.Rule(c, nft.To(address), nft.OpensTCP(), nft.Not(nft.ToPort(dns)), reset())
 	}
 	if !p.IsConfined {
 		return
 	}
-	w.rule(c, hasState(expr.CtStateBitINVALID), verdict(expr.VerdictDrop)) // an error for a late segment might end its connection
-	w.confine(c, p.exceptions())
+	w.Rule(c, nft.HasState(expr.CtStateBitINVALID), nft.Drop()) // an error for a late segment might end its connection
+	rejectAllBut(w, c, p.exceptions())
 }
 
 // exceptions match the packets that stay in the application.
-func (p Policy) exceptions() (all []match) {
+func (p Policy) exceptions() (all []nft.Match) {
 	const neighborSolicitation, neighborAdvertisement = 135, 136
 	for _, kind := range []byte{neighborSolicitation, neighborAdvertisement} {
-		all = append(all, slices.Concat(protocol(unix.IPPROTO_ICMPV6), equals(transport(0, 1), []byte{kind})))
+		all = append(all, slices.Concat(nft.Protocol(unix.IPPROTO_ICMPV6), nft.ICMPType().Is(kind)))
 	}
 	for _, address := range p.Addresses {
-		all = append(all, goesTo(address))
+		all = append(all, nft.To(address))
 	}
 	for _, port := range p.Ports {
-		kind := byte(unix.IPPROTO_TCP)
-		if port.UDP {
-			kind = unix.IPPROTO_UDP
-		}
-		all = append(all, slices.Concat(goesTo(port.Address.Addr()), protocol(kind), toPort(port.Address.Port())))
+		all = append(all, slices.Concat(nft.To(port.Address.Addr()), nft.ToService(port.UDP, port.Address.Port())))
 	}
 	return all
 }
 
 // isNew matches all but the packets of connections that the rules have let through, or that a visitor has opened.
-func isNew() match {
-	known := expr.CtStateBitESTABLISHED | expr.CtStateBitRELATED
-	return hasBits(&expr.Ct{Key: expr.CtKeySTATE, Register: register}, binaryutil.NativeEndian.PutUint32(known), make([]byte, 4))
-}
+func isNew() nft.Match { return nft.Not(nft.Established()) }
 
 // WriteInside replaces a container's table in its network namespace. The zero Policy removes it.
 // A container that shares another's namespace names its cgroup.
 func (p Policy) WriteInside(namespace *os.File, cgroup Cgroup) error {
-	name, sender := limitsTable, match{}
+	name, sender := limitsTable, nft.Match{}
 	if cgroup != (Cgroup{}) {
 		name, sender = fmt.Sprint(limitsTable, "-", cgroup.inode), isIn(cgroup)
 	}
-	fill := func(w writer) {
-		c := w.chain("policy")
-		w.rule(c, leavesThrough("lo"), verdict(expr.VerdictAccept))
+	fill := func(w nft.Writer) {
+		c := w.Chain("policy")
+		w.Rule(c, nft.LeavesThrough("lo"), nft.Accept())
 		p.fill(w, c)
-		w.rule(w.base("output", nftables.ChainHookOutput, nftables.ChainPriorityFilter), isNew(), sender, goTo(c))
+		w.Rule(w.Filter("output", nftables.ChainHookOutput, nftables.ChainPriorityFilter), isNew(), sender, nft.Goto(c.Name))
 	}
 	if !p.IsConfined && len(p.Metadata) == 0 {
 		fill = nil

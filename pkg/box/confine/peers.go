@@ -9,10 +9,10 @@ import (
 	"time"
 
 	"github.com/google/nftables"
-	"github.com/google/nftables/binaryutil"
 	"github.com/google/nftables/expr"
 	"golang.org/x/sys/unix"
 
+	"github.com/corebox-os/corebox/pkg/base/nft"
 	"github.com/corebox-os/corebox/pkg/box/entrance"
 )
 
@@ -33,13 +33,13 @@ const (
 
 // An addressFamily has the offset of the source address in RFC 791 or RFC 8200.
 type addressFamily struct {
-	number byte
+	isIPv6 bool
 	kind   nftables.SetDatatype
 	source uint32
 }
 
 func addressFamilies() []addressFamily {
-	return []addressFamily{{unix.NFPROTO_IPV4, nftables.TypeIPAddr, 12}, {unix.NFPROTO_IPV6, nftables.TypeIP6Addr, 8}}
+	return []addressFamily{{false, nftables.TypeIPAddr, 12}, {true, nftables.TypeIP6Addr, 8}}
 }
 
 func (l PeerList) set(f addressFamily) *nftables.Set {
@@ -54,9 +54,9 @@ func (l PeerList) set(f addressFamily) *nftables.Set {
 // Watch writes the rules that fill the lists in a network namespace. It keeps the content of Databases.
 // WhileClosed is kept and filled if isClosed is set, and is emptied otherwise.
 func Watch(namespace *os.File, isClosed bool) error {
-	conn, err := nftables.New(nftables.WithNetNSFd(int(namespace.Fd())))
+	conn, err := nft.Connect(nftables.WithNetNSFd(int(namespace.Fd())))
 	if err == nil {
-		err = watch(writer{conn, conn.AddTable(&nftables.Table{Name: peersTable, Family: nftables.TableFamilyINet})}, isClosed)
+		err = watch(nft.NewWriter(conn, nftables.TableFamilyINet, peersTable), isClosed)
 	}
 	if err != nil {
 		return fmt.Errorf("cannot write the nftables table %s in the container: %w", peersTable, err)
@@ -64,47 +64,43 @@ func Watch(namespace *os.File, isClosed bool) error {
 	return nil
 }
 
-func watch(w writer, isClosed bool) error {
-	const dns, flagsOffset, syn, rst, psh, ack = 53, 13, 0x02, 0x04, 0x08, 0x10 // RFC 9293, section 3.1
-	ports := &nftables.Set{Table: w.table, Name: "database-ports", ID: 1, KeyType: nftables.TypeInetService}
-	var numbers []nftables.SetElement
-	for _, port := range entrance.DatabasePorts() {
-		numbers = append(numbers, nftables.SetElement{Key: binaryutil.BigEndian.PutUint16(port)})
-	}
-	if err := w.conn.AddSet(ports, numbers); err != nil {
+func watch(w nft.Writer, isClosed bool) error {
+	const dns = 53
+	w.Create()
+	ports := &nftables.Set{Table: w.Table, Name: "database-ports", ID: 1, KeyType: nftables.TypeInetService}
+	if err := w.AddSet(ports, nft.Ports(entrance.DatabasePorts()...)); err != nil {
 		return err
 	}
-	sourcePort, flags := transport(0, 2), transport(flagsOffset, 1)
-	fromDatabase := match{sourcePort, &expr.Lookup{SourceRegister: register, SetName: ports.Name}}
-	isNoRefusal := hasBits(flags, []byte{rst}, []byte{0})
-	accepts := hasBits(flags, []byte{syn | ack}, []byte{syn | ack})
-	sendsData := hasBits(flags, []byte{psh}, []byte{psh}) // also on a connection from before the entrance was closed
-	isNoDNS := not(equals(sourcePort, binaryutil.BigEndian.PutUint16(dns)))
+	fromDatabase := nft.SourcePort().In(ports.Name)
+	isNoRefusal := nft.TCPFlags().Masked(nft.RST).Is(0)
+	accepts := nft.TCPFlags().Masked(nft.SYN | nft.ACK).Is(nft.SYN | nft.ACK)
+	sendsData := nft.TCPFlags().Masked(nft.PSH).Is(nft.PSH) // also on a connection from before the entrance was closed
+	isNoDNS := nft.Not(nft.FromPort(dns))
 
-	input := w.base("input", nftables.ChainHookInput, nftables.ChainPriorityMangle)
-	w.conn.FlushChain(input)
-	w.rule(input, arrivesThrough("lo"), verdict(expr.VerdictAccept))
+	input := w.Filter("input", nftables.ChainHookInput, nftables.ChainPriorityMangle)
+	w.Conn.FlushChain(input)
+	w.Rule(input, nft.ArrivesThrough("lo"), nft.Accept())
 	for _, f := range addressFamilies() {
 		for _, list := range []PeerList{Databases, WhileClosed} {
-			if err := w.conn.AddSet(list.set(f), nil); err != nil {
+			if err := w.Conn.AddSet(list.set(f), nil); err != nil {
 				return err
 			}
 		}
-		w.rule(input, protocol(unix.IPPROTO_TCP), fromDatabase, isReply(), isNoRefusal, Databases.noteSender(f))
+		w.Rule(input, nft.Protocol(unix.IPPROTO_TCP), fromDatabase, nft.IsReply(), isNoRefusal, Databases.noteSender(f))
 		if isClosed {
-			w.rule(input, protocol(unix.IPPROTO_TCP), accepts, isReply(), isNoDNS, WhileClosed.noteSender(f))
-			w.rule(input, protocol(unix.IPPROTO_TCP), sendsData, isReply(), isNoDNS, WhileClosed.noteSender(f))
+			w.Rule(input, nft.Protocol(unix.IPPROTO_TCP), accepts, nft.IsReply(), isNoDNS, WhileClosed.noteSender(f))
+			w.Rule(input, nft.Protocol(unix.IPPROTO_TCP), sendsData, nft.IsReply(), isNoDNS, WhileClosed.noteSender(f))
 		} else {
-			w.conn.FlushSet(WhileClosed.set(f))
+			w.Conn.FlushSet(WhileClosed.set(f))
 		}
 	}
-	return w.conn.Flush()
+	return w.Conn.Flush()
 }
 
 // noteSender adds a packet's source to the list. The parts of a key are in consecutive registers of four bytes.
-func (l PeerList) noteSender(f addressFamily) match {
+func (l PeerList) noteSender(f addressFamily) nft.Action {
 	const key = unix.NFT_REG32_00
-	return slices.Concat(equals(meta(expr.MetaKeyNFPROTO), []byte{f.number}), match{
+	return slices.Concat(nft.Family(f.isIPv6), nft.Action{
 		&expr.Payload{DestRegister: key, Base: expr.PayloadBaseNetworkHeader, Offset: f.source, Len: f.kind.Bytes},
 		&expr.Payload{DestRegister: key + f.kind.Bytes/4, Base: expr.PayloadBaseTransportHeader, Len: 2},
 		&expr.Dynset{SrcRegKey: key, SetName: l.set(f).Name, Operation: unix.NFT_DYNSET_OP_UPDATE},

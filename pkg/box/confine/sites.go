@@ -1,14 +1,15 @@
 package confine
 
 import (
+	"encoding/binary"
 	"net/netip"
 	"slices"
 
 	"github.com/google/nftables"
-	"github.com/google/nftables/binaryutil"
 	"github.com/google/nftables/expr"
 	"golang.org/x/sys/unix"
 
+	"github.com/corebox-os/corebox/pkg/base/nft"
 	"github.com/corebox-os/corebox/pkg/model/layout"
 	"github.com/corebox-os/corebox/pkg/model/privateport"
 )
@@ -30,46 +31,46 @@ type Site struct {
 }
 
 // guardSites covers the containers of other nodes, and those on this node's network. boxd leads no other container to a site.
-func (l Limits) guardSites(w writer) {
-	mark := binaryutil.BigEndian.PutUint16(containerMark)
-	sites := w.chain("sites")
+func (l Limits) guardSites(w nft.Writer) {
+	mark := binary.BigEndian.AppendUint16(nil, containerMark)
+	sites := w.Chain("sites")
 	for _, s := range l.Sites {
-		w.rule(sites, opensTCP(), toPort(s.Port), goesToType(unix.RTN_LOCAL), reset())
+		w.Rule(sites, nft.OpensTCP(), nft.ToPort(s.Port), nft.ToLocal(), reset())
 	}
 	// The priority of mangling comes BEFORE the translation of published ports.
-	arriving := w.base("sites-prerouting", nftables.ChainHookPrerouting, nftables.ChainPriorityMangle)
-	w.rule(arriving, opensChosenPort(), equals(transport(urgentOffset, 2), mark), goTo(sites))
+	arriving := w.Filter("sites-prerouting", nftables.ChainHookPrerouting, nftables.ChainPriorityMangle)
+	w.Rule(arriving, opensChosenPort(), nft.Transport(urgentOffset, 2).Is(mark...), nft.Goto(sites.Name))
 
-	setMark := match{
-		&expr.Immediate{Register: register, Data: mark},
+	setMark := nft.Action{
+		&expr.Immediate{Register: nft.Register, Data: mark},
 		&expr.Payload{
-			OperationType: expr.PayloadWrite, SourceRegister: register, Base: expr.PayloadBaseTransportHeader, Offset: urgentOffset, Len: 2,
+			OperationType: expr.PayloadWrite, SourceRegister: nft.Register, Base: expr.PayloadBaseTransportHeader, Offset: urgentOffset, Len: 2,
 			CsumType: expr.CsumTypeInet, CsumOffset: checksumOffset,
 		},
 	}
-	marks := w.chain("marks")
-	w.rule(w.base("sites-forward", nftables.ChainHookForward, nftables.ChainPriorityMangle), opensChosenPort(), goTo(marks))
+	marks := w.Chain("marks")
+	w.Rule(w.Filter("sites-forward", nftables.ChainHookForward, nftables.ChainPriorityMangle), opensChosenPort(), nft.Goto(marks.Name))
 	for _, bridge := range l.Marked {
-		w.rule(marks, arrivesThrough(bridge), not(leavesThrough(bridge)), setMark)
+		w.Rule(marks, nft.ArrivesThrough(bridge), nft.Not(nft.LeavesThrough(bridge)), setMark)
 	}
 	if len(l.Marked) > 0 {
-		w.rule(marks, leavesThrough(layout.TunnelInterface), setMark) // pods get the node's address there too
+		w.Rule(marks, nft.LeavesThrough(layout.TunnelInterface), setMark) // pods get the node's address there too
 	}
 
-	own := w.base("sites-output", nftables.ChainHookOutput, nftables.ChainPriorityMangle)
-	w.rule(own, not(protocol(unix.IPPROTO_TCP)), verdict(expr.VerdictAccept))
-	w.rule(own, not(hasSYN()), verdict(expr.VerdictAccept))
+	own := w.Filter("sites-output", nftables.ChainHookOutput, nftables.ChainPriorityMangle)
+	w.Rule(own, nft.Not(nft.Protocol(unix.IPPROTO_TCP)), nft.Accept())
+	w.Rule(own, nft.Not(nft.IsFirstSegment()), nft.Accept())
 	for _, c := range l.Clients {
 		if c.Application == "" {
 			continue
 		}
 		for _, to := range l.targetsOfOthers(c.Application) {
-			w.rule(own, isIn(c.Cgroup), goesTo(to.Addr()), opensTCP(), toPort(to.Port()), reset())
+			w.Rule(own, isIn(c.Cgroup), nft.To(to.Addr()), nft.OpensTCP(), nft.ToPort(to.Port()), reset())
 		}
 		if len(l.Marked) > 0 {
-			w.rule(own, isIn(c.Cgroup), opensChosenPort(), setMark)
+			w.Rule(own, isIn(c.Cgroup), opensChosenPort(), setMark)
 		}
-		w.rule(own, isIn(c.Cgroup), goTo(sites))
+		w.Rule(own, isIn(c.Cgroup), nft.Goto(sites.Name))
 	}
 }
 
@@ -83,7 +84,6 @@ func (l Limits) targetsOfOthers(application string) (all []netip.AddrPort) {
 }
 
 // opensChosenPort matches new connections to the range that the ports of sites are in.
-func opensChosenPort() match {
-	first, last := binaryutil.BigEndian.PutUint16(privateport.FirstChosen), binaryutil.BigEndian.PutUint16(privateport.LastChosen)
-	return slices.Concat(opensTCP(), match{transport(2, 2), &expr.Range{Op: expr.CmpOpEq, Register: register, FromData: first, ToData: last}})
+func opensChosenPort() nft.Match {
+	return slices.Concat(nft.OpensTCP(), nft.DestinationPort().Between(nft.Port(privateport.FirstChosen), nft.Port(privateport.LastChosen)))
 }

@@ -4,9 +4,9 @@ import (
 	"net/netip"
 
 	"github.com/google/nftables"
-	"github.com/google/nftables/binaryutil"
 	"github.com/google/nftables/expr"
 
+	"github.com/corebox-os/corebox/pkg/base/nft"
 	"github.com/corebox-os/corebox/pkg/base/ruleset"
 	"github.com/corebox-os/corebox/pkg/model/layout"
 )
@@ -25,32 +25,32 @@ func (t table) commit() (ruleset.Seal, error) {
 	return commit(tableName, t.isOn, t.fill)
 }
 
-func commit(name string, exists bool, fill func(writer)) (ruleset.Seal, error) {
+func commit(name string, exists bool, fill func(nft.Writer)) (ruleset.Seal, error) {
 	if !exists {
 		fill = nil
 	}
 	return ruleset.Commit([]ruleset.Part{{Family: nftables.TableFamilyINet, Table: name}}, func() error { return replace(name, fill) })
 }
 
-func (t table) fill(w writer) {
-	confined := w.chain("confined")
-	w.confine(confined, t.exceptions())
-	w.rule(w.base("forward", nftables.ChainHookForward, nftables.ChainPriorityFilter), goTo(confined))
+func (t table) fill(w nft.Writer) {
+	confined := w.Chain("confined")
+	rejectAllBut(w, confined, t.exceptions())
+	w.Rule(w.Filter("forward", nftables.ChainHookForward, nftables.ChainPriorityFilter), nft.Goto(confined.Name))
 	if t.cgroup != (Cgroup{}) {
-		w.rule(w.base("output", nftables.ChainHookOutput, nftables.ChainPriorityFilter), isIn(t.cgroup), goTo(confined))
+		w.Rule(w.Filter("output", nftables.ChainHookOutput, nftables.ChainPriorityFilter), isIn(t.cgroup), nft.Goto(confined.Name))
 	}
 }
 
 // exceptions match the packets that stay in the rehearsal, or respond to a visitor.
-func (t table) exceptions() []match {
-	all := []match{
-		isReply(),
-		equals(meta(expr.MetaKeyOIFGROUP), binaryutil.NativeEndian.PutUint32(Group)),
-		leavesThrough("lo"),
-		leavesThrough(layout.TunnelInterface),
+func (t table) exceptions() []nft.Match {
+	all := []nft.Match{
+		nft.IsReply(),
+		nft.Meta(expr.MetaKeyOIFGROUP).Is(nft.Word(Group)...),
+		nft.LeavesThrough("lo"),
+		nft.LeavesThrough(layout.TunnelInterface),
 	}
 	for _, peer := range t.peers {
-		all = append(all, goesTo(peer))
+		all = append(all, nft.To(peer))
 	}
 	return all
 }

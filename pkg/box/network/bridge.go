@@ -11,19 +11,18 @@ import (
 
 	"github.com/vishvananda/netlink"
 	"golang.org/x/sys/unix"
+
+	"github.com/corebox-os/corebox/pkg/base/hostnet"
 )
 
 // optionKeep marks a network whose bridge the machine had before, and keeps afterwards.
 const optionKeep = "io.corebox.bridge.keep"
 
-// linkGroup tells the host firewall (pkg/node/firewall) which bridges boxd has created.
-const linkGroup = 0x626f78
-
 // makeBridge makes a network's bridge, or mends one that is there.
 func makeBridge(name string, gateways []netip.Prefix, mtu int, ipv6 bool) error {
 	attributes := netlink.NewLinkAttrs()
 	attributes.Name, attributes.MTU = name, mtu
-	attributes.Group = linkGroup
+	attributes.Group = hostnet.ContainerGroup
 	attributes.HardwareAddr = randomMAC() // or it would change with the containers, unknown to those that stay
 	if err := netlink.LinkAdd(&netlink.Bridge{LinkAttrs: attributes}); err != nil && !errors.Is(err, unix.EEXIST) {
 		return fmt.Errorf("cannot create the bridge %s: %w", name, err)

@@ -7,6 +7,7 @@ import (
 
 	"github.com/google/nftables"
 
+	"github.com/corebox-os/corebox/pkg/base/nft"
 	"github.com/corebox-os/corebox/pkg/model/privateport"
 )
 
@@ -48,19 +49,19 @@ func (n *Networks) detours() map[detour]bool {
 
 // detouring comes BEFORE the jump to the published ports, where another group has the number.
 func (r ruler) detouring(c *nftables.Chain, w *wall) {
-	if r.v6 {
+	if r.IsIPv6() {
 		return
 	}
 	for d := range w.detours {
 		udp := d.Protocol == "udp"
-		match := slices.Concat(r.address(offsetFrom(false), netip.PrefixFrom(d.client, 32), true), port(udp, d.From))
+		match := slices.Concat(nft.FromNetwork(exactly(d.client)), nft.ToService(udp, d.From))
 		for _, f := range w.ports { // a packet is translated only once
 			if f.isPrivate() && f.udp == udp && f.host.Port() == d.To {
-				r.rule(c, match, toThisMachine(), r.dnat(f.to))
+				r.Rule(c, match, nft.ToLocal(), nft.DNAT(f.to.Addr(), f.to.Port()))
 			}
 		}
 		for _, node := range w.nodes {
-			r.rule(c, match, r.address(offsetTo(false), netip.PrefixFrom(node, 32), true), r.dnat(netip.AddrPortFrom(node, d.To)))
+			r.Rule(c, match, nft.ToNetwork(exactly(node)), nft.DNAT(node, d.To))
 		}
 	}
 }

@@ -9,6 +9,8 @@ import (
 	"github.com/google/nftables/expr"
 	"github.com/google/nftables/xt"
 	"golang.org/x/sys/unix"
+
+	"github.com/corebox-os/corebox/pkg/base/nft"
 )
 
 // Inside a container, port 53 of Resolver leads to its DNS server twice. The rules in our own table
@@ -73,21 +75,16 @@ func redirectDNS(conn *nftables.Conn, ports, earlier dnsPorts) error {
 
 // iptablesDNS adds dockerd's rules to the transaction, and the jumps to them if they are new.
 func iptablesDNS(conn *nftables.Conn, ports dnsPorts, isNew bool) {
-	r := ruler{conn: conn, table: conn.AddTable(&nftables.Table{Name: natTable, Family: nftables.TableFamilyIPv4})}
+	r := nft.NewWriter(conn, nftables.TableFamilyIPv4, natTable)
+	r.Create()
 	resolver := netip.MustParseAddr(Resolver)
-	is := func(offset uint32) []expr.Any {
-		return []expr.Any{
-			&expr.Payload{DestRegister: 1, Base: expr.PayloadBaseNetworkHeader, Offset: offset, Len: 4},
-			&expr.Cmp{Op: expr.CmpOpEq, Register: 1, Data: resolver.AsSlice()},
-		}
-	}
-	output, postrouting := r.chain(dnsOutput, "", nil, nil), r.chain(dnsPostrouting, "", nil, nil)
+	toResolver, fromResolver := nft.Destination(false).Is(resolver.AsSlice()...), nft.Source(false).Is(resolver.AsSlice()...)
+	output, postrouting := r.Chain(dnsOutput), r.Chain(dnsPostrouting)
 	conn.FlushChain(output)
 	conn.FlushChain(postrouting)
 	if isNew {
-		jump := func(to string) []expr.Any { return []expr.Any{&expr.Verdict{Kind: expr.VerdictJump, Chain: to}} }
-		r.rule(r.chain("OUTPUT", nftables.ChainTypeNAT, nftables.ChainHookOutput, nftables.ChainPriorityNATDest), is(offsetTo(false)), jump(dnsOutput))
-		r.rule(r.chain("POSTROUTING", nftables.ChainTypeNAT, nftables.ChainHookPostrouting, nftables.ChainPriorityNATSource), is(offsetTo(false)), jump(dnsPostrouting))
+		r.Rule(r.Hook("OUTPUT", nftables.ChainTypeNAT, nftables.ChainHookOutput, nftables.ChainPriorityNATDest), toResolver, nft.Jump(dnsOutput))
+		r.Rule(r.Hook("POSTROUTING", nftables.ChainTypeNAT, nftables.ChainHookPostrouting, nftables.ChainPriorityNATSource), toResolver, nft.Jump(dnsPostrouting))
 	}
 	const mapAddress, mapPort = uint(xt.NatRangeMapIPs), uint(xt.NatRangeProtoSpecified)
 	anyPort := [2]uint16{0, 65535}
@@ -96,20 +93,20 @@ func iptablesDNS(conn *nftables.Conn, ports dnsPorts, isNew bool) {
 		port     uint16
 	}{{unix.IPPROTO_TCP, ports.tcp}, {unix.IPPROTO_UDP, ports.udp}} {
 		dnat := xt.NatRange{Flags: mapAddress | mapPort, MinIP: resolver.AsSlice(), MaxIP: resolver.AsSlice(), MinPort: p.port, MaxPort: p.port}
-		r.rule(output, is(offsetTo(false)), xtPorts(p.protocol, anyPort, [2]uint16{53, 53}),
-			[]expr.Any{&expr.Target{Name: "DNAT", Rev: 2, Info: &xt.NatRange2{NatRange: dnat}}})
+		r.Rule(output, toResolver, xtPorts(p.protocol, anyPort, [2]uint16{53, 53}),
+			nft.Action{&expr.Target{Name: "DNAT", Rev: 2, Info: &xt.NatRange2{NatRange: dnat}}})
 		none := netip.IPv4Unspecified().AsSlice()
 		snat := xt.NatIPv4Range{Flags: mapPort, MinIP: none, MaxIP: none, MinPort: 53, MaxPort: 53}
-		r.rule(postrouting, is(offsetFrom(false)), xtPorts(p.protocol, [2]uint16{p.port, p.port}, anyPort),
-			[]expr.Any{&expr.Target{Name: "SNAT", Info: &xt.NatIPv4MultiRangeCompat{snat}}})
+		r.Rule(postrouting, fromResolver, xtPorts(p.protocol, [2]uint16{p.port, p.port}, anyPort),
+			nft.Action{&expr.Target{Name: "SNAT", Info: &xt.NatIPv4MultiRangeCompat{snat}}})
 	}
 }
 
 // xtPorts is "-p PROTOCOL --sport FROM --dport TO", in the form that every iptables-nft can read.
-func xtPorts(protocol byte, from, to [2]uint16) []expr.Any {
+func xtPorts(protocol byte, from, to [2]uint16) nft.Match {
 	match := &expr.Match{Name: "udp", Info: &xt.Udp{SrcPorts: from, DstPorts: to}}
 	if protocol == unix.IPPROTO_TCP {
 		match = &expr.Match{Name: "tcp", Info: &xt.Tcp{SrcPorts: from, DstPorts: to}}
 	}
-	return []expr.Any{&expr.Meta{Key: expr.MetaKeyL4PROTO, Register: 1}, &expr.Cmp{Op: expr.CmpOpEq, Register: 1, Data: []byte{protocol}}, match}
+	return append(nft.Protocol(protocol), match)
 }

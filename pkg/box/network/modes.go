@@ -9,10 +9,10 @@ import (
 	"strings"
 
 	"github.com/google/nftables"
-	"github.com/google/nftables/binaryutil"
-	"github.com/google/nftables/expr"
 	api "github.com/moby/moby/api/types/network"
 	"golang.org/x/sys/unix"
+
+	"github.com/corebox-os/corebox/pkg/base/nft"
 )
 
 // A gatewayMode says how one address family of a bridge network meets other networks.
@@ -126,25 +126,24 @@ func (n *Networks) syncOpenings() error {
 }
 
 func (r ruler) opening(c *nftables.Chain, o opening) {
-	exactly := func(a netip.Addr) netip.Prefix { return netip.PrefixFrom(a, a.BitLen()) }
-	if o.to.Addr().Is6() != r.v6 {
+	if o.to.Addr().Is6() != r.IsIPv6() {
 		return
 	}
-	match := slices.Concat(iface(expr.MetaKeyOIFNAME, o.bridge, true), r.address(offsetTo(r.v6), exactly(o.to.Addr()), true), port(o.udp, o.to.Port()))
+	match := slices.Concat(nft.LeavesThrough(o.bridge), nft.ToNetwork(exactly(o.to.Addr())), nft.ToService(o.udp, o.to.Port()))
 	if o.through != "" {
-		match = append(match, iface(expr.MetaKeyIIFNAME, o.through, true)...)
+		match = append(match, nft.ArrivesThrough(o.through)...)
 	}
 	if o.through == "" && !o.from.IsValid() { // the option icc decides about its neighbours
-		match = append(match, iface(expr.MetaKeyIIFNAME, o.bridge, false)...)
+		match = append(match, nft.Not(nft.ArrivesThrough(o.bridge))...)
 	}
 	if o.from.IsValid() {
-		match = append(match, r.address(offsetFrom(r.v6), exactly(o.from), true)...)
+		match = append(match, nft.FromNetwork(exactly(o.from))...)
 	}
-	kind := expr.VerdictAccept
+	verdict := nft.Accept()
 	if o.shut {
-		kind = expr.VerdictDrop
+		verdict = nft.Drop()
 	}
-	r.rule(c, match, verdict(kind))
+	r.Rule(c, match, verdict)
 }
 
 // admitting accepts what a bridge's gateway mode, or the packet's mark, lets in from elsewhere.
@@ -152,23 +151,19 @@ func (r ruler) admitting(c *nftables.Chain, b bridge, mark Mark) {
 	if b.internal {
 		return
 	}
-	to, accept := iface(expr.MetaKeyOIFNAME, b.name, true), verdict(expr.VerdictAccept)
-	switch b.mode(r.v6) {
+	to, accept := nft.LeavesThrough(b.name), nft.Accept()
+	switch b.mode(r.IsIPv6()) {
 	case modeUnprotected:
-		r.rule(c, to, accept)
+		r.Rule(c, to, accept)
 	case modeRouted:
 		icmp := byte(unix.IPPROTO_ICMP)
-		if r.v6 {
+		if r.IsIPv6() {
 			icmp = unix.IPPROTO_ICMPV6
 		}
-		r.rule(c, to, []expr.Any{&expr.Meta{Key: expr.MetaKeyL4PROTO, Register: 1}, &expr.Cmp{Op: expr.CmpOpEq, Register: 1, Data: []byte{icmp}}}, accept)
+		r.Rule(c, to, nft.Protocol(icmp), accept)
 	}
 	if mark.Value != 0 {
-		r.rule(c, to, []expr.Any{
-			&expr.Meta{Key: expr.MetaKeyMARK, Register: 1},
-			&expr.Bitwise{SourceRegister: 1, DestRegister: 1, Len: 4, Mask: binaryutil.NativeEndian.PutUint32(mark.Mask), Xor: make([]byte, 4)},
-			&expr.Cmp{Op: expr.CmpOpEq, Register: 1, Data: binaryutil.NativeEndian.PutUint32(mark.Value)},
-		}, accept)
+		r.Rule(c, to, nft.HasMark(mark.Value, mark.Mask), accept)
 	}
 }
 

@@ -5,10 +5,10 @@ import (
 	"net/netip"
 
 	"github.com/google/nftables"
-	"github.com/google/nftables/binaryutil"
-	"github.com/google/nftables/expr"
 	api "github.com/moby/moby/api/types/network"
 	"github.com/vishvananda/netlink"
+
+	"github.com/corebox-os/corebox/pkg/base/nft"
 )
 
 // An outsider is a container on a network that is not boxd's, such as a pod on a CNI network.
@@ -80,24 +80,10 @@ const masqueradeMark = 1 << 13
 
 // marking marks the first packet of a hairpin connection, BEFORE its destination is changed.
 func (r ruler) marking(ports *nftables.Chain, w *wall) {
-	bit := binaryutil.NativeEndian.PutUint32(masqueradeMark)
-	others := binaryutil.NativeEndian.PutUint32(^uint32(masqueradeMark))
 	for _, h := range w.hairpins {
-		if h.to.Addr().Is6() != r.v6 || h.host.Addr().Is6() != r.v6 {
+		if h.to.Addr().Is6() != r.IsIPv6() || h.host.Addr().Is6() != r.IsIPv6() {
 			continue
 		}
-		r.rule(ports, r.address(offsetFrom(r.v6), h.from, true), r.destination(h.forward), []expr.Any{
-			&expr.Meta{Key: expr.MetaKeyMARK, Register: 1},
-			&expr.Bitwise{SourceRegister: 1, DestRegister: 1, Len: 4, Mask: others, Xor: bit},
-			&expr.Meta{Key: expr.MetaKeyMARK, Register: 1, SourceRegister: true},
-		})
-	}
-}
-
-func marked() []expr.Any {
-	return []expr.Any{
-		&expr.Meta{Key: expr.MetaKeyMARK, Register: 1},
-		&expr.Bitwise{SourceRegister: 1, DestRegister: 1, Len: 4, Mask: binaryutil.NativeEndian.PutUint32(masqueradeMark), Xor: make([]byte, 4)},
-		&expr.Cmp{Op: expr.CmpOpNeq, Register: 1, Data: make([]byte, 4)},
+		r.Rule(ports, nft.FromNetwork(h.from), r.destination(h.forward), nft.SetMark(masqueradeMark, masqueradeMark))
 	}
 }

@@ -6,6 +6,8 @@ import (
 
 	"github.com/google/nftables"
 	"github.com/google/nftables/expr"
+
+	"github.com/corebox-os/corebox/pkg/base/nft"
 )
 
 // A drop in one nftables table cannot be overruled from another. So routing is blocked where VPN
@@ -85,47 +87,47 @@ func (f *filter) setPolicy(conn *nftables.Conn, policy nftables.ChainPolicy) {
 // policing adds to the transaction what blocks or unblocks routing between other interfaces, and
 // notes in w who has set the policy.
 func (r ruler) policing(w *wall) error {
-	blocked, wasBlocked, ours := w.blocked.of(r.v6), w.wasBlocked.of(r.v6), w.policy.of(r.v6)
+	blocked, wasBlocked, ours := w.blocked.of(r.IsIPv6()), w.wasBlocked.of(r.IsIPv6()), w.policy.of(r.IsIPv6())
 	if !blocked && !wasBlocked {
 		return nil
 	}
-	f, err := readFilter(r.conn, r.table.Family)
+	f, err := readFilter(r.Conn, r.Table.Family)
 	if err != nil {
 		return err
 	}
 	if !blocked {
-		w.policy.set(r.v6, false)
-		return f.unblock(r.conn, ours)
+		w.policy.set(r.IsIPv6(), false)
+		return f.unblock(r.Conn, ours)
 	}
 	// An administrator who has since changed the policy to ACCEPT keeps that.
 	overruled := ours && f.forward != nil
 	if !f.drops() && !overruled {
-		f.setPolicy(r.conn, nftables.ChainPolicyDrop)
+		f.setPolicy(r.Conn, nftables.ChainPolicyDrop)
 		ours = true
 	}
-	w.policy.set(r.v6, ours)
+	w.policy.set(r.IsIPv6(), ours)
 	if ours {
-		r.chain(policySet, "", nil, nil)
+		r.Chain(policySet)
 	}
-	r.chain(noRouting, "", nil, nil)
-	f.exempt(r.conn, w)
+	r.Chain(noRouting)
+	f.exempt(r.Conn, w)
 	return nil
 }
 
 // exempt leaves the packets of containers to our own table, and lets other bridges switch.
 func (f *filter) exempt(conn *nftables.Conn, w *wall) {
-	r := ruler{conn: conn, table: f.table}
-	c := r.chain(acceptChain, "", nil, nil)
+	r := nft.Writer{Conn: conn, Table: f.table}
+	c := r.Chain(acceptChain)
 	conn.FlushChain(c)
 	for _, b := range w.bridges {
-		r.rule(c, iface(expr.MetaKeyIIFNAME, b.name, true), verdict(expr.VerdictAccept))
-		r.rule(c, iface(expr.MetaKeyOIFNAME, b.name, true), verdict(expr.VerdictAccept))
+		r.Rule(c, nft.ArrivesThrough(b.name), nft.Accept())
+		r.Rule(c, nft.LeavesThrough(b.name), nft.Accept())
 	}
 	for _, name := range w.switches {
-		r.rule(c, iface(expr.MetaKeyIIFNAME, name, true), iface(expr.MetaKeyOIFNAME, name, true), verdict(expr.VerdictAccept))
+		r.Rule(c, nft.ArrivesThrough(name), nft.LeavesThrough(name), nft.Accept())
 	}
 	if len(f.jumps) == 0 {
-		r.rule(f.forward, []expr.Any{&expr.Verdict{Kind: expr.VerdictJump, Chain: acceptChain}})
+		r.Rule(f.forward, nft.Jump(acceptChain))
 	}
 }
 

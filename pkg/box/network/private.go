@@ -8,9 +8,9 @@ import (
 	"time"
 
 	"github.com/google/nftables"
-	"github.com/google/nftables/expr"
 
 	"github.com/corebox-os/corebox/pkg/base/hostnet"
+	"github.com/corebox-os/corebox/pkg/base/nft"
 	"github.com/corebox-os/corebox/pkg/box/hostport"
 	"github.com/corebox-os/corebox/pkg/model/privateport"
 )
@@ -70,14 +70,11 @@ func (n *Networks) followNodes() {
 
 // leadingNodes comes AFTER the rules of the other ports, which may have the same number on one address.
 func (r ruler) leadingNodes(ports *nftables.Chain, w *wall) {
-	if r.v6 || !slices.ContainsFunc(w.ports, forward.isPrivate) {
+	if r.IsIPv6() || !slices.ContainsFunc(w.ports, forward.isPrivate) {
 		return
 	}
-	targets := r.chain("private-ports", "", nil, nil)
-	nodes, clients := r.chain("private-nodes", "", nil, nil), r.chain("private-clients", "", nil, nil)
-	jump := func(to *nftables.Chain) []expr.Any {
-		return []expr.Any{&expr.Verdict{Kind: expr.VerdictJump, Chain: to.Name}}
-	}
+	targets := r.Chain("private-ports")
+	nodes, clients := r.Chain("private-nodes"), r.Chain("private-clients")
 	for _, f := range w.ports {
 		if !f.isPrivate() || !f.to.Addr().Is4() {
 			continue
@@ -86,17 +83,17 @@ func (r ruler) leadingNodes(ports *nftables.Chain, w *wall) {
 		if !f.udp && slices.Contains(w.sites, f.host.Port()) {
 			admitted = nodes
 		}
-		r.rule(ports, r.address(offsetTo(false), loopback(), false), port(f.udp, f.host.Port()), jump(admitted))
-		r.rule(targets, port(f.udp, f.host.Port()), r.dnat(f.to))
+		r.Rule(ports, nft.Not(nft.ToNetwork(loopback())), nft.ToService(f.udp, f.host.Port()), nft.Jump(admitted.Name))
+		r.Rule(targets, nft.ToService(f.udp, f.host.Port()), nft.DNAT(f.to.Addr(), f.to.Port()))
 	}
 	for _, node := range w.nodes {
-		r.rule(nodes, r.address(offsetFrom(false), netip.PrefixFrom(node, node.BitLen()), true), jump(targets))
+		r.Rule(nodes, nft.FromNetwork(exactly(node)), nft.Jump(targets.Name))
 	}
-	r.rule(clients, jump(nodes))
+	r.Rule(clients, nft.Jump(nodes.Name))
 	for _, b := range w.bridges {
 		for _, subnet := range b.subnets {
 			if subnet.Addr().Is4() && !b.internal && !b.foreign {
-				r.rule(clients, iface(expr.MetaKeyIIFNAME, b.name, true), r.address(offsetFrom(false), subnet, true), jump(targets))
+				r.Rule(clients, nft.ArrivesThrough(b.name), nft.FromNetwork(subnet), nft.Jump(targets.Name))
 			}
 		}
 	}

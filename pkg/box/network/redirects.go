@@ -13,7 +13,7 @@ import (
 	"github.com/vishvananda/netlink"
 	"golang.org/x/sys/unix"
 
-	"github.com/corebox-os/corebox/pkg/box/confine"
+	"github.com/corebox-os/corebox/pkg/base/nft"
 )
 
 // Each address of a replica leads to the container that serves. The rules for that are in the
@@ -87,12 +87,13 @@ func (wanted redirects) write(namespace string, before redirects) error {
 		return err
 	}
 	defer func() { _ = file.Close() }()
-	conn, err := nftables.New(nftables.WithNetNSFd(int(file.Fd())), nftables.WithSockOptions(confine.Roomy))
+	conn, err := nft.Connect(nftables.WithNetNSFd(int(file.Fd())))
 	if err != nil {
 		return err
 	}
 	for _, family := range []nftables.TableFamily{nftables.TableFamilyIPv4, nftables.TableFamilyIPv6} {
-		r := ruler{conn, conn.AddTable(&nftables.Table{Name: redirectsTable, Family: family}), family == nftables.TableFamilyIPv6}
+		r := ruler{nft.NewWriter(conn, family, redirectsTable)}
+		r.Create()
 		r.redirecting(wanted)
 	}
 	if err := conn.Flush(); err != nil {
@@ -106,30 +107,15 @@ func (wanted redirects) write(namespace string, before redirects) error {
 }
 
 func (r ruler) redirecting(wanted redirects) {
-	c := r.chain("output", nftables.ChainTypeNAT, nftables.ChainHookOutput, nftables.ChainPriorityNATDest)
-	r.conn.FlushChain(c)
+	c := r.Hook("output", nftables.ChainTypeNAT, nftables.ChainHookOutput, nftables.ChainPriorityNATDest)
+	r.Conn.FlushChain(c)
 	// A connection that is older than the namespace's connection tracking looks new. The match on
 	// the state also keeps that tracking on while there is no other rule.
-	r.rule(c, state(expr.CtStateBitNEW), withoutSYN(), verdict(expr.VerdictReturn))
+	r.Rule(c, nft.HasState(expr.CtStateBitNEW), nft.Protocol(unix.IPPROTO_TCP), nft.TCPFlags().Masked(nft.SYN).Is(0), nft.Return())
 	for from, to := range wanted {
-		if from.Is6() == r.v6 {
-			r.rule(c, r.address(offsetTo(r.v6), netip.PrefixFrom(from, from.BitLen()), true), []expr.Any{
-				&expr.Immediate{Register: 1, Data: to.AsSlice()},
-				&expr.NAT{Type: expr.NATTypeDestNAT, Family: uint32(r.table.Family), RegAddrMin: 1},
-			})
+		if from.Is6() == r.IsIPv6() {
+			r.Rule(c, nft.ToNetwork(exactly(from)), nft.DNAT(to, 0))
 		}
-	}
-}
-
-// withoutSYN matches the TCP segments that open no connection (RFC 9293, section 3.1).
-func withoutSYN() []expr.Any {
-	const flagsOffset, syn = 13, 0x02
-	return []expr.Any{
-		&expr.Meta{Key: expr.MetaKeyL4PROTO, Register: 1},
-		&expr.Cmp{Op: expr.CmpOpEq, Register: 1, Data: []byte{unix.IPPROTO_TCP}},
-		&expr.Payload{DestRegister: 1, Base: expr.PayloadBaseTransportHeader, Offset: flagsOffset, Len: 1},
-		&expr.Bitwise{SourceRegister: 1, DestRegister: 1, Len: 1, Mask: []byte{syn}, Xor: []byte{0}},
-		&expr.Cmp{Op: expr.CmpOpEq, Register: 1, Data: []byte{0}},
 	}
 }
 

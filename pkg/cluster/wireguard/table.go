@@ -6,10 +6,10 @@ import (
 	"slices"
 
 	"github.com/google/nftables"
-	"github.com/google/nftables/binaryutil"
 	"github.com/google/nftables/expr"
 	"golang.org/x/sys/unix"
 
+	"github.com/corebox-os/corebox/pkg/base/nft"
 	"github.com/corebox-os/corebox/pkg/base/ruleset"
 	"github.com/corebox-os/corebox/pkg/node/tunnel"
 )
@@ -31,12 +31,12 @@ func (t *table) write(device string, c tunnel.Config, outside []uint16) error {
 	}
 	parts := []ruleset.Part{{Family: nftables.TableFamilyIPv4, Table: tableName}, {Family: nftables.TableFamilyIPv6, Table: tableName}}
 	seal, err := ruleset.Commit(parts, func() error {
-		conn, err := nftables.New()
+		conn, err := nft.Connect()
 		if err != nil {
 			return err
 		}
 		for _, part := range parts {
-			w := writer{conn: conn, table: &nftables.Table{Name: tableName, Family: part.Family}, device: device}
+			w := writer{nft.NewWriter(conn, part.Family, tableName), device}
 			if err := w.replace(c, outside); err != nil {
 				return err
 			}
@@ -52,21 +52,17 @@ func (t *table) write(device string, c tunnel.Config, outside []uint16) error {
 
 // A writer makes the table of one family.
 type writer struct {
-	conn   *nftables.Conn
-	table  *nftables.Table
+	nft.Writer
 	device string
 }
 
-func (w writer) isIPv6() bool { return w.table.Family == nftables.TableFamilyIPv6 }
-
 func (w writer) replace(c tunnel.Config, outside []uint16) error {
-	w.conn.AddTable(w.table) // or there might be none to delete
-	w.conn.DelTable(w.table)
-	closed := slices.DeleteFunc(c.Closed(), func(a netip.Addr) bool { return a.Is6() != w.isIPv6() })
+	w.Delete()
+	closed := slices.DeleteFunc(c.Closed(), func(a netip.Addr) bool { return a.Is6() != w.IsIPv6() })
 	if len(closed) == 0 {
 		return nil
 	}
-	w.conn.AddTable(w.table)
+	w.Create()
 	if err := w.addSets(c, outside); err != nil {
 		return err
 	}
@@ -88,7 +84,7 @@ const (
 
 func (w writer) addSets(c tunnel.Config, outside []uint16) error {
 	// The library's own counter for IDs is not safe for concurrent use.
-	id := 5 * uint32(w.table.Family)
+	id := 5 * uint32(w.Table.Family)
 	if err := w.addAddresses(id, sealedSet, c.Closed()); err != nil {
 		return err
 	}
@@ -114,121 +110,81 @@ func floatingAddresses(c tunnel.Config) (all []netip.Addr) {
 
 // addAddresses leaves out those of the other family.
 func (w writer) addAddresses(id uint32, name string, addresses []netip.Addr) error {
-	const elementsPerMessage = 1000 // a list's length has 16 bits
-	set := &nftables.Set{Table: w.table, ID: id, Name: name, KeyType: nftables.TypeIPAddr}
-	if w.isIPv6() {
+	set := &nftables.Set{Table: w.Table, ID: id, Name: name, KeyType: nftables.TypeIPAddr}
+	if w.IsIPv6() {
 		set.KeyType = nftables.TypeIP6Addr
 	}
 	var elements []nftables.SetElement
 	for _, address := range addresses {
-		if address.Is6() == w.isIPv6() {
+		if address.Is6() == w.IsIPv6() {
 			elements = append(elements, nftables.SetElement{Key: address.AsSlice()})
 		}
 	}
-	if err := w.conn.AddSet(set, nil); err != nil {
-		return err
-	}
-	for part := range slices.Chunk(elements, elementsPerMessage) {
-		if err := w.conn.SetAddElements(set, part); err != nil {
-			return err
-		}
-	}
-	return nil
+	return w.AddSet(set, elements)
 }
 
 func (w writer) addPorts(id uint32, name string, ports []uint16) error {
-	var elements []nftables.SetElement
-	for _, port := range ports {
-		elements = append(elements, nftables.SetElement{Key: binaryutil.BigEndian.PutUint16(port)})
-	}
-	return w.conn.AddSet(&nftables.Set{Table: w.table, ID: id, Name: name, KeyType: nftables.TypeInetService}, elements)
+	return w.AddSet(&nftables.Set{Table: w.Table, ID: id, Name: name, KeyType: nftables.TypeInetService}, nft.Ports(ports...))
 }
 
 // guard is what fails closed. It needs neither the interface nor a route.
 func (w writer) guard() {
 	w.dropExcept("guard", nftables.ChainHookPostrouting,
-		hasOutsideMark(),
-		slices.Concat(fromOwnAddress(expr.CmpOpEq), protocol(unix.IPPROTO_TCP), transport(0, 2), in(outsideSet)),
-		slices.Concat(fromOwnAddress(expr.CmpOpEq), protocol(unix.IPPROTO_TCP), transport(2, 2), in(fixedSet)),
+		nft.HasMark(outsideMark, markMask),
+		slices.Concat(nft.FromLocal(), nft.Protocol(unix.IPPROTO_TCP), nft.SourcePort().In(outsideSet)),
+		slices.Concat(nft.FromLocal(), nft.Protocol(unix.IPPROTO_TCP), nft.DestinationPort().In(fixedSet)),
 		// With br_netfilter, the frames of other hosts on a bridge come by here too. They have no input interface and a foreign source.
-		slices.Concat(meta(expr.MetaKeyIIF), equals(0, 0, 0, 0), fromOwnAddress(expr.CmpOpNeq)),
+		slices.Concat(nft.Meta(expr.MetaKeyIIF).Is(0, 0, 0, 0), nft.Not(nft.FromLocal())),
 	)
 	// The node's own packets from an address that it has lost look like those frames, but only they pass the output hook.
-	w.dropExcept("own-guard", nftables.ChainHookOutput, fromOwnAddress(expr.CmpOpEq))
+	w.dropExcept("own-guard", nftables.ChainHookOutput, nft.FromLocal())
 }
 
 // dropExcept adds a chain that drops what would reach a sealed peer outside the tunnel.
-func (w writer) dropExcept(name string, hook *nftables.ChainHook, exceptions ...match) {
+func (w writer) dropExcept(name string, hook *nftables.ChainHook, exceptions ...nft.Match) {
 	const vrrp, neighborSolicitation, neighborAdvertisement = 112, 135, 136
-	c := w.chain(name, nftables.ChainTypeFilter, hook, *nftables.ChainPriorityFilter)
-	accept := verdict(expr.VerdictAccept)
-	w.rule(c, w.destination(), notIn(sealedSet), accept)
-	w.rule(c, leavesThrough(w.device), accept)
-	w.rule(c, leavesThrough("lo"), accept) // after a renumbering, the node may have a peer's former address
+	c := w.Filter(name, hook, nftables.ChainPriorityFilter)
+	accept := nft.Accept()
+	w.Rule(c, nft.Not(nft.Destination(w.IsIPv6()).In(sealedSet)), accept)
+	w.Rule(c, nft.LeavesThrough(w.device), accept)
+	w.Rule(c, nft.LeavesThrough("lo"), accept) // after a renumbering, the node may have a peer's former address
 	for _, exception := range exceptions {
-		w.rule(c, exception, accept)
+		w.Rule(c, exception, accept)
 	}
 	// These are tied to a link, and carry no data of an application.
-	w.rule(c, protocol(vrrp), accept)
-	if w.isIPv6() {
-		w.rule(c, protocol(unix.IPPROTO_ICMPV6), transport(0, 1), equals(neighborSolicitation), accept)
-		w.rule(c, protocol(unix.IPPROTO_ICMPV6), transport(0, 1), equals(neighborAdvertisement), accept)
+	w.Rule(c, nft.Protocol(vrrp), accept)
+	if w.IsIPv6() {
+		w.Rule(c, nft.Protocol(unix.IPPROTO_ICMPV6), nft.ICMPType().Is(neighborSolicitation), accept)
+		w.Rule(c, nft.Protocol(unix.IPPROTO_ICMPV6), nft.ICMPType().Is(neighborAdvertisement), accept)
 	}
-	w.rule(c, match{&expr.Counter{}}, verdict(expr.VerdictDrop))
+	w.Rule(c, nft.Action{&expr.Counter{}}, nft.Drop())
 }
 
 // translateSource gives each connection the node's address, the only one that a peer accepts from it. It comes BEFORE the
 // masquerading of boxd and kube-proxy, which would take the address of any interface.
 func (w writer) translateSource(own netip.Addr) {
-	c := w.chain("source", nftables.ChainTypeNAT, nftables.ChainHookPostrouting, *nftables.ChainPriorityNATSource-1)
-	w.rule(c, leavesThrough(w.device), match{
-		&expr.Immediate{Register: register, Data: own.AsSlice()},
-		&expr.NAT{Type: expr.NATTypeSourceNAT, Family: uint32(w.table.Family), RegAddrMin: register},
-	})
+	c := w.Hook("source", nftables.ChainTypeNAT, nftables.ChainHookPostrouting, new(*nftables.ChainPriorityNATSource-1))
+	w.Rule(c, nft.LeavesThrough(w.device), nft.SNAT(own))
 }
 
 // keepOutside marks the packets that a routing rule cannot tell from those for the tunnel.
 func (w writer) keepOutside(own netip.Addr) {
-	const original, reply = 0, 1 // IP_CT_DIR_*; the other keys are those of the original direction
+	opener, target := nft.Connection(expr.CtKeySRC), nft.Connection(expr.CtKeyDST) // of the original direction, also in a reply
 	// A peer's connection to another address than the node's own has come outside the tunnel.
 	// The peer would drop a reply from that address in the tunnel.
-	isSuchAReply := slices.Concat(
-		connection(expr.CtKeyDIRECTION), equals(reply),
-		connection(expr.CtKeySRC), in(sealedSet),
-		connection(expr.CtKeyDST), match{&expr.Cmp{Op: expr.CmpOpNeq, Register: register, Data: own.AsSlice()}},
-	)
+	isSuchAReply := slices.Concat(nft.IsReply(), opener.In(sealedSet), nft.Not(target.Is(own.AsSlice()...)))
 	// The exception is a floating address, for a peer that follows those.
-	isReplyToFollower := slices.Concat(
-		connection(expr.CtKeyDIRECTION), equals(reply),
-		connection(expr.CtKeySRC), in(followersSet),
-		connection(expr.CtKeyDST), in(floatingSet),
-	)
+	isReplyToFollower := slices.Concat(nft.IsReply(), opener.In(followersSet), target.In(floatingSet))
 	isRequestToOutsidePort := slices.Concat(
-		w.destination(), in(sealedSet),
-		protocol(unix.IPPROTO_TCP), transport(2, 2), in(outsideSet), notIn(fixedSet),
-		connection(expr.CtKeyDIRECTION), equals(original),
+		nft.Destination(w.IsIPv6()).In(sealedSet),
+		nft.Protocol(unix.IPPROTO_TCP), nft.DestinationPort().In(outsideSet), nft.Not(nft.DestinationPort().In(fixedSet)),
+		nft.Not(nft.IsReply()),
 	)
-	output := w.chain("own-marks", nftables.ChainTypeRoute, nftables.ChainHookOutput, *nftables.ChainPriorityMangle)
-	w.rule(output, isRequestToOutsidePort, setOutsideMark())
-	routed := w.chain("routed-replies", nftables.ChainTypeFilter, nftables.ChainHookPrerouting, *nftables.ChainPriorityMangle)
+	output := w.Hook("own-marks", nftables.ChainTypeRoute, nftables.ChainHookOutput, nftables.ChainPriorityMangle)
+	w.Rule(output, isRequestToOutsidePort, nft.SetMark(outsideMark, markMask))
+	routed := w.Filter("routed-replies", nftables.ChainHookPrerouting, nftables.ChainPriorityMangle)
 	for _, c := range []*nftables.Chain{output, routed} {
-		w.rule(c, isReplyToFollower, verdict(expr.VerdictAccept))
-		w.rule(c, isSuchAReply, setOutsideMark())
+		w.Rule(c, isReplyToFollower, nft.Accept())
+		w.Rule(c, isSuchAReply, nft.SetMark(outsideMark, markMask))
 	}
-}
-
-func (w writer) chain(name string, kind nftables.ChainType, hook *nftables.ChainHook, priority nftables.ChainPriority) *nftables.Chain {
-	return w.conn.AddChain(&nftables.Chain{Table: w.table, Name: name, Type: kind, Hooknum: hook, Priority: &priority})
-}
-
-func (w writer) rule(c *nftables.Chain, parts ...match) {
-	w.conn.AddRule(&nftables.Rule{Table: w.table, Chain: c, Exprs: slices.Concat(parts...)})
-}
-
-// destination loads a packet's address (RFC 791, RFC 8200).
-func (w writer) destination() match {
-	if w.isIPv6() {
-		return match{&expr.Payload{DestRegister: register, Base: expr.PayloadBaseNetworkHeader, Offset: 24, Len: 16}}
-	}
-	return match{&expr.Payload{DestRegister: register, Base: expr.PayloadBaseNetworkHeader, Offset: 16, Len: 4}}
 }

@@ -12,6 +12,7 @@ import (
 	"github.com/vishvananda/netlink"
 	"golang.org/x/sys/unix"
 
+	"github.com/corebox-os/corebox/pkg/base/nft"
 	"github.com/corebox-os/corebox/pkg/model/firewall/rules"
 	"github.com/corebox-os/corebox/pkg/node/resolv"
 )
@@ -22,7 +23,7 @@ func (w *wire) observe() (passes func(packet string) bool) {
 	table := w.tables.AddTable(&nftables.Table{Name: "observer", Family: nftables.TableFamilyINet})
 	chain := w.tables.AddChain(&nftables.Chain{Table: table, Name: "after", Type: nftables.ChainTypeFilter, Hooknum: nftables.ChainHookInput, Priority: nftables.ChainPriorityLast})
 	w.tables.AddRule(&nftables.Rule{Table: table, Chain: chain, Exprs: []expr.Any{
-		payload(expr.PayloadBaseLLHeader, 0, 1), equals([]byte{0xff}), &expr.Counter{},
+		&expr.Payload{DestRegister: nft.Register, Base: expr.PayloadBaseLLHeader, Len: 1}, &expr.Cmp{Register: nft.Register, Data: []byte{0xff}}, &expr.Counter{},
 	}})
 	require.NoError(w.t, w.tables.Flush())
 	count := func() (passed, dropped uint64) {

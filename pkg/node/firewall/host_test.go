@@ -72,9 +72,9 @@ func (h threadHost) admits(want ...byte) {
 	h.t.Helper()
 	b, err := newBatch()
 	h.must(err)
-	set, err := b.conn.GetSetByName(b.table, nodeSetName(ipv4, *selecting(h.t, "role=web").Nodes))
+	set, err := b.Conn.GetSetByName(b.Table, nodeSetName(ipv4, *selecting(h.t, "role=web").Nodes))
 	h.must(err)
-	elements, err := b.conn.GetSetElements(set)
+	elements, err := b.Conn.GetSetElements(set)
 	h.must(err)
 	var got []byte
 	for _, e := range elements {

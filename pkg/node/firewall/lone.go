@@ -9,8 +9,10 @@ import (
 
 	"github.com/google/nftables"
 	"github.com/google/nftables/expr"
+	"golang.org/x/sys/unix"
 
 	"github.com/corebox-os/corebox/pkg/base/atomicfile"
+	"github.com/corebox-os/corebox/pkg/base/nft"
 	"github.com/corebox-os/corebox/pkg/model/firewall/rules"
 	"github.com/corebox-os/corebox/pkg/model/layout"
 )
@@ -86,9 +88,9 @@ func isDefaultForCluster(r rules.Rule) bool {
 
 // allowClusterByDefault stands for the built-in rule. Only the content of its sets changes.
 func (b *batch) allowClusterByDefault(chain *nftables.Chain, name string) {
-	b.rule(chain, name, expr.VerdictAccept, protocol(rules.TCP), toPortIn(publicPortsSet))
+	b.rule(chain, name, expr.VerdictAccept, nft.Protocol(unix.IPPROTO_TCP), nft.DestinationPort().In(publicPortsSet))
 	for _, f := range []family{ipv4, ipv6} {
-		b.rule(chain, name, expr.VerdictAccept, f.is(), f.fromSet(f.setName(formerPeersSet)), protocol(rules.TCP), toPortIn(clusterPortsSet))
+		b.rule(chain, name, expr.VerdictAccept, f.is(), f.fromSet(f.setName(formerPeersSet)), nft.Protocol(unix.IPPROTO_TCP), nft.DestinationPort().In(clusterPortsSet))
 	}
 }
 

@@ -59,7 +59,7 @@ func TestWhichNodesARuleAdmits(t *testing.T) {
 				got = append(got, fmt.Sprint(e.Key[len(e.Key)-1]))
 			}
 			if strings.Join(got, " ") != want {
-				t.Errorf("%q, %s: got the nodes %v, want %s", c.selector, f.header().name, got, want)
+				t.Errorf("%q, %s: got the nodes %v, want %s", c.selector, f, got, want)
 			}
 		}
 	}

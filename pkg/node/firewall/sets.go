@@ -4,12 +4,14 @@ import (
 	"bytes"
 	"crypto/sha256"
 	"fmt"
+	"net"
 	"net/netip"
 	"slices"
 
 	"github.com/google/nftables"
 	"github.com/google/nftables/binaryutil"
 
+	"github.com/corebox-os/corebox/pkg/base/nft"
 	"github.com/corebox-os/corebox/pkg/model/firewall/rules"
 	"github.com/corebox-os/corebox/pkg/model/labels"
 )
@@ -22,27 +24,15 @@ type set struct {
 	elements []nftables.SetElement
 }
 
-// elementsPerMessage keeps a list below 64 KiB, at which its length field would overflow without
-// an error. It is even, so the two ends of an interval stay together.
-const elementsPerMessage = 1000
-
 func (b *batch) describe(s set) *nftables.Set {
 	b.sets++
-	return &nftables.Set{Table: b.table, ID: b.sets, Name: s.name, KeyType: s.key, KeyByteOrder: binaryutil.BigEndian, Interval: s.interval}
+	return &nftables.Set{Table: b.Table, ID: b.sets, Name: s.name, KeyType: s.key, KeyByteOrder: binaryutil.BigEndian, Interval: s.interval}
 }
 
 // addSet returns the set's name.
 func (b *batch) addSet(s set) string {
-	described := b.describe(s)
-	b.check(b.conn.AddSet(described, nil))
-	b.fill(described, s.elements)
+	b.check(b.AddSet(b.describe(s), s.elements))
 	return s.name
-}
-
-func (b *batch) fill(described *nftables.Set, elements []nftables.SetElement) {
-	for part := range slices.Chunk(elements, elementsPerMessage) {
-		b.check(b.conn.SetAddElements(described, part))
-	}
 }
 
 // updateSets replaces the content of the cluster's sets in one transaction.
@@ -53,8 +43,8 @@ func updateSets(list []rules.Rule, m membership) error {
 	}
 	for _, s := range clusterSets(list, m) {
 		described := b.describe(s)
-		b.conn.FlushSet(described)
-		b.fill(described, s.elements)
+		b.Conn.FlushSet(described)
+		b.check(b.AddElements(described, s.elements))
 	}
 	return b.commit()
 }
@@ -63,10 +53,7 @@ const clusterPortsSet = "cluster_ports"
 
 // clusterSets returns the sets that change with the cluster: its ports, those of its tunnel, and two for each selector.
 func clusterSets(list []rules.Rule, m membership) []set {
-	ports := set{name: clusterPortsSet, key: nftables.TypeInetService}
-	for _, port := range m.ports {
-		ports.elements = append(ports.elements, nftables.SetElement{Key: binaryutil.BigEndian.PutUint16(port)})
-	}
+	ports := set{name: clusterPortsSet, key: nftables.TypeInetService, elements: nft.Ports(m.ports...)}
 	sets := slices.Concat(tunnelSets(list, m.tunnel), []set{ports}, loneSets(ports, m.solitude))
 	seen := map[string]bool{}
 	for _, r := range list {
@@ -83,7 +70,7 @@ func clusterSets(list []rules.Rule, m membership) []set {
 // nodeSetName depends on the selector alone, so an update can never fill another selector's set.
 func nodeSetName(f family, selector labels.Selector) string {
 	sum := sha256.Sum256([]byte(selector.String()))
-	return fmt.Sprintf("nodes_%x_%s", sum[:8], f.header().name)
+	return fmt.Sprintf("nodes_%x_%s", sum[:8], f)
 }
 
 func nodeSet(f family, selector labels.Selector, addresses []netip.Addr) set {
@@ -92,7 +79,7 @@ func nodeSet(f family, selector labels.Selector, addresses []netip.Addr) set {
 
 // addressSet returns a set of those addresses that are of a family.
 func addressSet(name string, f family, addresses []netip.Addr) set {
-	s := set{name: name, key: f.header().address}
+	s := set{name: name, key: f.addressType()}
 	for _, address := range addresses {
 		if f.has(address) {
 			s.elements = append(s.elements, nftables.SetElement{Key: address.AsSlice()})
@@ -112,7 +99,7 @@ func byteSet(name string, key nftables.SetDatatype, values ...byte) set {
 func portRangeSet(name string, ports []rules.PortRange) set {
 	var spans []span
 	for _, p := range ports {
-		spans = append(spans, span{binaryutil.BigEndian.PutUint16(p.First), binaryutil.BigEndian.PutUint16(p.Last)})
+		spans = append(spans, span{nft.Port(p.First), nft.Port(p.Last)})
 	}
 	return set{name: name, key: nftables.TypeInetService, interval: true, elements: intervals(spans)}
 }
@@ -124,12 +111,12 @@ func networkSet(rule string, f family, networks []netip.Prefix) set {
 			continue
 		}
 		last := network.Addr().AsSlice()
-		for i, bits := range maskOf(network) {
+		for i, bits := range net.CIDRMask(network.Bits(), network.Addr().BitLen()) {
 			last[i] |= ^bits
 		}
 		spans = append(spans, span{network.Addr().AsSlice(), last})
 	}
-	return set{name: rule + "_" + f.header().name, key: f.header().address, interval: true, elements: intervals(spans)}
+	return set{name: f.setName(rule), key: f.addressType(), interval: true, elements: intervals(spans)}
 }
 
 // A span is the big-endian numbers from first to last, which have the same size.

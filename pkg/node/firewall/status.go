@@ -123,7 +123,7 @@ func readCounters() ([]RuleStatus, error) {
 	if err != nil {
 		return nil, err
 	}
-	inKernel, err := b.conn.GetRules(b.table, &nftables.Chain{Name: rulesChain})
+	inKernel, err := b.Conn.GetRules(b.Table, &nftables.Chain{Name: rulesChain})
 	if err != nil {
 		return nil, err
 	}

@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"net/netip"
 	"slices"
-	"time"
 
 	"github.com/google/nftables"
 	"github.com/google/nftables/expr"
@@ -13,6 +12,8 @@ import (
 	"github.com/mdlayher/netlink"
 	"golang.org/x/sys/unix"
 
+	"github.com/corebox-os/corebox/pkg/base/hostnet"
+	"github.com/corebox-os/corebox/pkg/base/nft"
 	"github.com/corebox-os/corebox/pkg/model/firewall/rules"
 	"github.com/corebox-os/corebox/pkg/node/resolv"
 )
@@ -31,32 +32,17 @@ const beforeDNAT = -110
 
 // A batch is one transaction: the kernel applies all of it or nothing.
 type batch struct {
-	conn  *nftables.Conn
-	table *nftables.Table
-	sets  uint32 // the last ID; the library's own counter is not safe for concurrent use
-	err   error  // the first
+	nft.Writer
+	sets uint32 // the last ID
+	err  error  // the first
 }
 
 func newBatch() (*batch, error) {
-	conn, err := nftables.New(nftables.WithSockOptions(prepareSocket))
+	conn, err := nft.Connect()
 	if err != nil {
-		return nil, fmt.Errorf("cannot connect to nftables: %w", err)
+		return nil, err
 	}
-	return &batch{conn: conn, table: &nftables.Table{Name: tableName, Family: nftables.TableFamilyINet}}, nil
-}
-
-// prepareSocket raises the buffers' limits: a batch is one datagram, and the kernel queues all its
-// responses before the first is read. The library waits for one response to each message, also
-// after an error that has only one.
-func prepareSocket(conn *netlink.Conn) error {
-	const size = 256 << 20
-	if err := conn.SetWriteBuffer(size); err != nil {
-		return err
-	}
-	if err := conn.SetReadBuffer(size); err != nil {
-		return err
-	}
-	return conn.SetDeadline(time.Now().Add(time.Minute))
+	return &batch{Writer: nft.NewWriter(conn, nftables.TableFamilyINet, tableName)}, nil
 }
 
 func (b *batch) check(err error) {
@@ -70,16 +56,11 @@ func (b *batch) commit() error {
 	if b.err != nil {
 		return b.err
 	}
-	err := b.conn.Flush()
+	err := b.Conn.Flush()
 	if first, ok := errors.AsType[*netlink.OpError](err); ok {
 		return first
 	}
 	return err
-}
-
-func (b *batch) deleteTable() {
-	b.conn.AddTable(b.table) // or there might be none to delete
-	b.conn.DelTable(b.table)
 }
 
 func deleteTable() error {
@@ -87,7 +68,7 @@ func deleteTable() error {
 	if err != nil {
 		return err
 	}
-	b.deleteTable()
+	b.Delete()
 	return b.commit()
 }
 
@@ -97,12 +78,11 @@ func writeTable(list []rules.Rule, m membership) error {
 	if err != nil {
 		return err
 	}
-	b.deleteTable()
-	b.conn.AddTable(b.table)
+	b.Reset()
 	for _, s := range clusterSets(list, m) {
 		b.addSet(s)
 	}
-	chain := b.conn.AddChain(&nftables.Chain{Table: b.table, Name: rulesChain})
+	chain := b.Chain(rulesChain)
 	b.allowEssentials(chain)
 	for i, rule := range list {
 		b.allow(chain, i, rule)
@@ -112,25 +92,25 @@ func writeTable(list []rules.Rule, m membership) error {
 	}
 	b.rule(chain, droppedComment, expr.VerdictDrop)
 
-	// Each new connection passes exactly one of these. The second gets broadcasts and multicasts.
-	b.hook(preroutingChain, nftables.ChainHookPrerouting, beforeDNAT, toLocalAddress(expr.CmpOpEq))
-	b.hook(inputChain, nftables.ChainHookInput, *nftables.ChainPriorityFilter, toLocalAddress(expr.CmpOpNeq))
+	// Each new connection passes exactly one of these. The first has the test by which boxd translates published
+	// ports, and the second gets broadcasts and multicasts.
+	b.hook(preroutingChain, nftables.ChainHookPrerouting, beforeDNAT, nft.ToLocal())
+	b.hook(inputChain, nftables.ChainHookInput, *nftables.ChainPriorityFilter, nft.Not(nft.ToLocal()))
 	return b.commit()
 }
 
 // hook sends the new connections that match to the rules.
-func (b *batch) hook(name string, hook *nftables.ChainHook, priority nftables.ChainPriority, which match) {
-	chain := b.conn.AddChain(&nftables.Chain{Table: b.table, Name: name, Type: nftables.ChainTypeFilter, Hooknum: hook, Priority: &priority})
-	for _, passes := range []match{established(), onInterface("lo")} {
-		b.conn.AddRule(&nftables.Rule{Table: b.table, Chain: chain, Exprs: append(passes, &expr.Verdict{Kind: expr.VerdictAccept})})
-	}
-	b.conn.AddRule(&nftables.Rule{Table: b.table, Chain: chain, Exprs: append(which, &expr.Verdict{Kind: expr.VerdictGoto, Chain: rulesChain})})
+func (b *batch) hook(name string, hook *nftables.ChainHook, priority nftables.ChainPriority, which nft.Match) {
+	chain := b.Filter(name, hook, &priority)
+	b.Rule(chain, nft.Established(), nft.Accept())
+	b.Rule(chain, nft.ArrivesThrough("lo"), nft.Accept())
+	b.Rule(chain, which, nft.Goto(rulesChain))
 }
 
 // rule adds one with a counter. Status adds up the counters that have the same comment.
-func (b *batch) rule(chain *nftables.Chain, comment string, verdict expr.VerdictKind, matches ...match) {
-	b.conn.AddRule(&nftables.Rule{
-		Table: b.table, Chain: chain,
+func (b *batch) rule(chain *nftables.Chain, comment string, verdict expr.VerdictKind, matches ...nft.Match) {
+	b.Conn.AddRule(&nftables.Rule{
+		Table: b.Table, Chain: chain,
 		Exprs:    append(slices.Concat(matches...), &expr.Counter{}, &expr.Verdict{Kind: verdict}),
 		UserData: userdata.AppendString(nil, userdata.TypeComment, comment),
 	})
@@ -153,19 +133,19 @@ func (b *batch) allowEssentials(chain *nftables.Chain) {
 	v4 := b.addSet(byteSet("icmp_types", nftables.TypeICMPType, 3, 8, 11, 12))
 	// The errors, echo request, MLD, and the solicitations and advertisements: RFC 4890, section 4.4.1.
 	v6 := b.addSet(byteSet("icmpv6_types", nftables.TypeICMP6Type, 1, 2, 3, 4, 128, 130, 131, 132, 133, 134, 135, 136, 143))
-	b.rule(chain, icmp, expr.VerdictAccept, ipv4.is(), protocol(unix.IPPROTO_ICMP), icmpTypeIn(v4))
-	b.rule(chain, icmp, expr.VerdictAccept, ipv6.is(), protocol(unix.IPPROTO_ICMPV6), icmpTypeIn(v6))
-	b.rule(chain, icmp, expr.VerdictAccept, ipv4.is(), protocol(unix.IPPROTO_IGMP))
+	b.rule(chain, icmp, expr.VerdictAccept, ipv4.is(), nft.Protocol(unix.IPPROTO_ICMP), nft.ICMPType().In(v4))
+	b.rule(chain, icmp, expr.VerdictAccept, ipv6.is(), nft.Protocol(unix.IPPROTO_ICMPV6), nft.ICMPType().In(v6))
+	b.rule(chain, icmp, expr.VerdictAccept, ipv4.is(), nft.Protocol(unix.IPPROTO_IGMP))
 
 	// The request went to a broadcast or multicast address, so connection tracking knows no response.
-	udp := protocol(unix.IPPROTO_UDP)
-	b.rule(chain, dhcp, expr.VerdictAccept, ipv4.is(), udp, fromPort(dhcpServer), toPort(dhcpClient))
-	b.rule(chain, dhcp, expr.VerdictAccept, ipv6.is(), ipv6.to(netip.MustParsePrefix("fe80::/64")), udp, toPort(dhcpv6Client))
+	udp := nft.Protocol(unix.IPPROTO_UDP)
+	b.rule(chain, dhcp, expr.VerdictAccept, ipv4.is(), udp, nft.FromPort(dhcpServer), nft.ToPort(dhcpClient))
+	b.rule(chain, dhcp, expr.VerdictAccept, ipv6.is(), nft.ToNetwork(netip.MustParsePrefix("fe80::/64")), udp, nft.ToPort(dhcpv6Client))
 
 	// Pods arrive on interfaces of any name. The address is not routed, and noded checks its clients.
-	resolver := ipv4.to(netip.PrefixFrom(netip.MustParseAddr(resolv.Local), 32))
-	b.rule(chain, dns, expr.VerdictAccept, ipv4.is(), resolver, udp, toPort(dnsPort))
-	b.rule(chain, dns, expr.VerdictAccept, ipv4.is(), resolver, protocol(rules.TCP), toPort(dnsPort))
+	resolver := nft.ToNetwork(netip.PrefixFrom(netip.MustParseAddr(resolv.Local), 32))
+	b.rule(chain, dns, expr.VerdictAccept, ipv4.is(), resolver, udp, nft.ToPort(dnsPort))
+	b.rule(chain, dns, expr.VerdictAccept, ipv4.is(), resolver, nft.Protocol(unix.IPPROTO_TCP), nft.ToPort(dnsPort))
 }
 
 // allow adds a rule of the kernel for each protocol and kind of source of a rule.
@@ -178,10 +158,10 @@ func (b *batch) allow(chain *nftables.Chain, index int, r rules.Rule) {
 		b.allowClusterByDefault(chain, name)
 		return
 	}
-	var destination match
+	var destination nft.Match
 	for _, f := range []family{ipv4, ipv6} {
 		if r.To.IsValid() && f.has(r.To) {
-			destination = slices.Concat(f.is(), f.to(netip.PrefixFrom(r.To, r.To.BitLen())))
+			destination = slices.Concat(f.is(), nft.ToNetwork(netip.PrefixFrom(r.To, r.To.BitLen())))
 		}
 	}
 	services := b.services(name, r)
@@ -195,33 +175,33 @@ func (b *batch) allow(chain *nftables.Chain, index int, r rules.Rule) {
 }
 
 // services returns alternatives. An empty match matches every packet.
-func (b *batch) services(name string, r rules.Rule) []match {
+func (b *batch) services(name string, r rules.Rule) []nft.Match {
 	if r.Cluster {
-		return []match{slices.Concat(protocol(rules.TCP), toPortIn(clusterPortsSet))}
+		return []nft.Match{slices.Concat(nft.Protocol(unix.IPPROTO_TCP), nft.DestinationPort().In(clusterPortsSet))}
 	}
 	if len(r.Protocols) == 0 {
-		return []match{{}}
+		return []nft.Match{{}}
 	}
-	var ports match
+	var ports nft.Match
 	switch {
 	case len(r.Ports) == 1 && r.Ports[0].First == r.Ports[0].Last:
-		ports = toPort(r.Ports[0].First)
+		ports = nft.ToPort(r.Ports[0].First)
 	case len(r.Ports) > 0:
-		ports = toPortIn(b.addSet(portRangeSet(name+"_ports", r.Ports)))
+		ports = nft.DestinationPort().In(b.addSet(portRangeSet(name+"_ports", r.Ports)))
 	}
-	var all []match
+	var all []nft.Match
 	for _, p := range r.Protocols {
-		all = append(all, slices.Concat(protocol(p), ports))
+		all = append(all, slices.Concat(nft.Protocol(byte(p)), ports))
 	}
 	return all
 }
 
 // sources returns alternatives, as services does.
-func (b *batch) sources(name string, r rules.Rule) []match {
+func (b *batch) sources(name string, r rules.Rule) []nft.Match {
 	if r.FromAnywhere() {
-		return []match{{}}
+		return []nft.Match{{}}
 	}
-	var all []match
+	var all []nft.Match
 	for _, f := range []family{ipv4, ipv6} {
 		if networks := networkSet(name, f, r.Networks); len(networks.elements) > 0 {
 			all = append(all, slices.Concat(f.is(), f.fromSet(b.addSet(networks))))
@@ -231,7 +211,7 @@ func (b *batch) sources(name string, r rules.Rule) []match {
 		}
 	}
 	if r.Containers {
-		all = append(all, fromContainerBridge())
+		all = append(all, nft.Meta(expr.MetaKeyIIFGROUP).Is(nft.Word(hostnet.ContainerGroup)...))
 	}
 	return all
 }

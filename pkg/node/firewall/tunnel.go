@@ -6,10 +6,10 @@ import (
 	"strings"
 
 	"github.com/google/nftables"
-	"github.com/google/nftables/binaryutil"
 	"github.com/google/nftables/expr"
 	"golang.org/x/sys/unix"
 
+	"github.com/corebox-os/corebox/pkg/base/nft"
 	"github.com/corebox-os/corebox/pkg/model/firewall/rules"
 	"github.com/corebox-os/corebox/pkg/node/tunnel"
 )
@@ -24,21 +24,20 @@ const (
 // allowTunnel opens the tunnel's port to the other nodes. Its counter adds to that of the built-in rule for the cluster.
 func (b *batch) allowTunnel(chain *nftables.Chain, name string) {
 	for _, f := range []family{ipv4, ipv6} {
-		b.rule(chain, name, expr.VerdictAccept, f.is(), f.fromSet(f.setName(tunnelPeersSet)), protocol(unix.IPPROTO_UDP), toPortIn(tunnelPortSet))
+		b.rule(chain, name, expr.VerdictAccept, f.is(), f.fromSet(f.setName(tunnelPeersSet)), nft.Protocol(unix.IPPROTO_UDP), nft.DestinationPort().In(tunnelPortSet))
 	}
 }
 
 // arrivals returns the alternatives by which a rule's interface matches. What comes through the tunnel counts as coming
 // through the interface on which its sender is reached. If it is for a floating address, it also counts for that address's interface.
-func arrivals(name string, r rules.Rule) []match {
+func arrivals(name string, r rules.Rule) []nft.Match {
 	if r.Interface == "" {
-		return []match{{}}
+		return []nft.Match{{}}
 	}
-	all := []match{onInterface(r.Interface)}
+	all := []nft.Match{onInterface(r.Interface)}
 	for _, f := range []family{ipv4, ipv6} {
 		all = append(all, slices.Concat(onInterface(tunnel.Interface), f.is(), f.fromSet(f.setName(name+"_tunnel"))))
-		h := f.header()
-		toFloating := match{payload(expr.PayloadBaseNetworkHeader, h.destination, h.address.Bytes), in(f.setName(name + "_floating"))}
+		toFloating := nft.Destination(f == ipv6).In(f.setName(name + "_floating"))
 		all = append(all, slices.Concat(onInterface(tunnel.Interface), f.is(), toFloating))
 	}
 	return all
@@ -48,7 +47,7 @@ func arrivals(name string, r rules.Rule) []match {
 func tunnelSets(list []rules.Rule, c tunnel.Config) []set {
 	port := set{name: tunnelPortSet, key: nftables.TypeInetService}
 	if c.Port != 0 {
-		port.elements = []nftables.SetElement{{Key: binaryutil.BigEndian.PutUint16(c.Port)}}
+		port.elements = nft.Ports(c.Port)
 	}
 	sets := append(peerSets(tunnelPeersSet, c.Peers, "*"), port)
 	for i, r := range list {
@@ -90,4 +89,4 @@ func isInterface(name, pattern string) bool {
 	return name == pattern || isPattern && strings.HasPrefix(name, prefix)
 }
 
-func (f family) setName(base string) string { return base + "_" + f.header().name }
+func (f family) setName(base string) string { return base + "_" + string(f) }

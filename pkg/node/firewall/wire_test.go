@@ -17,6 +17,7 @@ import (
 	"github.com/vishvananda/netlink"
 	"golang.org/x/sys/unix"
 
+	"github.com/corebox-os/corebox/pkg/base/hostnet"
 	"github.com/corebox-os/corebox/pkg/model/firewall/rules"
 )
 
@@ -161,7 +162,7 @@ func TestWhichPacketsARuleAdmits(t *testing.T) {
 		}
 	}
 
-	require.NoError(t, netlink.LinkSetGroup(w.eth0, containerGroup))
+	require.NoError(t, netlink.LinkSetGroup(w.eth0, hostnet.ContainerGroup))
 	load("allow all from containers")
 	require.True(t, w.admits("udp 1"+v4))
 	load("allow all from 198.51.100.0/24")
