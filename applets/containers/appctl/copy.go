@@ -16,6 +16,7 @@ import (
 
 	"github.com/corebox-os/corebox/applets/internal/ctl"
 	"github.com/corebox-os/corebox/pkg/app/client/apps"
+	"github.com/corebox-os/corebox/pkg/app/client/nodeapi"
 	"github.com/corebox-os/corebox/pkg/base/cli"
 )
 
@@ -96,7 +97,7 @@ func (a *verbs) copy(ctx *ucli.Context) error {
 		_, _ = fmt.Fprintln(a.Err, ctl.OneLine(fmt.Sprintf(format, args...))) // the exit status has the result
 	}
 	c.Connect = func() (io.ReadWriteCloser, error) {
-		_, conn, err := ctl.ConnectSession(ctx, a.Words, ctx.Args().First(), service, "cp", "cp-stopped")
+		_, conn, err := ctl.ConnectSession(ctx, a.Words, ctx.Args().First(), service, nodeapi.Copy, nodeapi.CopyStopped)
 		return conn, err
 	}
 	if isUpload {

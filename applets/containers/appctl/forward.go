@@ -15,6 +15,7 @@ import (
 
 	"github.com/corebox-os/corebox/applets/internal/ctl"
 	"github.com/corebox-os/corebox/pkg/app/client/apps"
+	"github.com/corebox-os/corebox/pkg/app/client/nodeapi"
 	"github.com/corebox-os/corebox/pkg/base/cli"
 )
 
@@ -75,7 +76,7 @@ func (a *verbs) forward(ctx *ucli.Context) error {
 	ctx.Context, stop = signal.NotifyContext(ctx.Context, os.Interrupt, syscall.SIGTERM)
 	defer stop()
 	f.Connect = func() (io.ReadWriteCloser, error) {
-		_, conn, err := ctl.ConnectSession(ctx, a.Words, ctx.Args().First(), service, "forward")
+		_, conn, err := ctl.ConnectSession(ctx, a.Words, ctx.Args().First(), service, nodeapi.Forward)
 		return conn, err
 	}
 	f.Ready = func() {

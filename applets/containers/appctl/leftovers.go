@@ -2,12 +2,8 @@ package appctl
 
 import (
 	"cmp"
-	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
-	"net/http"
-	"net/url"
 	"slices"
 	"time"
 
@@ -17,11 +13,10 @@ import (
 	"github.com/corebox-os/corebox/applets/internal/appverb"
 	"github.com/corebox-os/corebox/applets/internal/ctl"
 	"github.com/corebox-os/corebox/pkg/app/client/apps"
-	"github.com/corebox-os/corebox/pkg/app/client/fanout"
+	"github.com/corebox-os/corebox/pkg/app/client/nodeapi"
 	"github.com/corebox-os/corebox/pkg/app/rollout"
 	"github.com/corebox-os/corebox/pkg/app/store/records"
 	"github.com/corebox-os/corebox/pkg/cluster/registry"
-	"github.com/corebox-os/corebox/pkg/model/project"
 )
 
 func (a *verbs) leftoversCommand() *ucli.Command {
@@ -42,19 +37,19 @@ func (a *verbs) leftovers(ctx *ucli.Context) error {
 	if err := cmp.Or(ctl.Exclusive(ctx, "all", "project-name"), ctl.Exclusive(ctx, "delete", "output")); err != nil {
 		return err
 	}
-	request, nodes, err := ctl.Targets(ctx, "/v1/data")
+	transport, nodes, err := ctl.Targets(ctx)
 	if err != nil {
 		return err
 	}
 	found, ends := []apps.Data{}, ctl.Tally{Call: a.Call}
-	fanout.Run(ctx.Context, request, nodes, fanout.Handler[project.Stored]{
-		Object: func(node string, s project.Stored) {
+	for _, r := range nodeapi.AllData.Ask(ctx.Context, transport, nodes, ctx.Duration("timeout"), nodeapi.None{}) {
+		ends.End(r.Node, r.Err)
+		for _, s := range r.Values {
 			if s.Leftover && (ctx.Bool("all") || s.Group == ctx.Args().First()) {
-				found = append(found, apps.Data{Node: node, Stored: s})
+				found = append(found, apps.Data{Node: r.Node, Stored: s})
 			}
-		},
-		End: func(node string, err error) { ends.End(node, err) },
-	})
+		}
+	}
 	if err := ctl.WithStore(ctx, func(store *clientv3.Client) error { return markLeftBehind(ctx, store, found) }); err != nil {
 		return err
 	}
@@ -82,7 +77,7 @@ func (a *verbs) leftovers(ctx *ucli.Context) error {
 	if err != nil {
 		return err
 	}
-	return a.deleteLeftovers(ctx.Context, request, nodes, found)
+	return a.deleteLeftovers(ctx, transport, nodes, found)
 }
 
 // chooseDoomed returns the leftovers that the operator has asked to delete, and has consented to lose.
@@ -143,28 +138,19 @@ func checkAtRest(statuses []rollout.Status, doomed []apps.Data) error {
 	return nil
 }
 
-func (a *verbs) deleteLeftovers(ctx context.Context, request fanout.Request, nodes []registry.Node, doomed []apps.Data) (failure error) {
-	request.Method = http.MethodPost
-	for len(doomed) > 0 && failure == nil {
+func (a *verbs) deleteLeftovers(ctx *ucli.Context, transport nodeapi.HTTP, nodes []registry.Node, doomed []apps.Data) error {
+	for len(doomed) > 0 {
 		first := doomed[0]
 		var paths []string
 		for len(doomed) > 0 && doomed[0].Group == first.Group && doomed[0].Node == first.Node {
 			paths, doomed = append(paths, doomed[0].Path), doomed[1:]
 		}
-		body, _ := json.Marshal(paths) // strings always encode
-		request.Path = "/v1/groups/" + url.PathEscape(first.Group) + "/delete-leftovers?timeout=" + request.Timeout.String()
-		request.Bodies = map[string][]byte{first.Node: body}
 		at := slices.IndexFunc(nodes, func(n registry.Node) bool { return n.Name == first.Node })
-		fanout.Run(ctx, request, nodes[at:at+1], fanout.Handler[project.Stored]{
-			Object: func(string, project.Stored) {},
-			End: func(node string, err error) {
-				if err != nil {
-					failure = errors.New(ctl.OneLine(node + ": " + err.Error()))
-					return
-				}
-				a.Sayf("%s: deleted %d of the leftovers of %s", node, len(paths), first.Group)
-			},
-		})
+		request := nodeapi.GroupWith[[]string]{Name: first.Group, Body: paths}
+		if _, err := nodeapi.DeleteLeftovers.AskOne(ctx.Context, transport, nodes[at], ctx.Duration("timeout"), request); err != nil {
+			return errors.New(ctl.OneLine(first.Node + ": " + err.Error()))
+		}
+		a.Sayf("%s: deleted %d of the leftovers of %s", first.Node, len(paths), first.Group)
 	}
-	return failure
+	return nil
 }

@@ -1,7 +1,6 @@
 package appctl
 
 import (
-	"net/url"
 	"slices"
 	"time"
 
@@ -9,7 +8,7 @@ import (
 
 	"github.com/corebox-os/corebox/applets/internal/ctl"
 	"github.com/corebox-os/corebox/pkg/app/client/apps"
-	"github.com/corebox-os/corebox/pkg/app/client/fanout"
+	"github.com/corebox-os/corebox/pkg/app/client/nodeapi"
 	"github.com/corebox-os/corebox/pkg/cluster/registry"
 )
 
@@ -50,11 +49,10 @@ func searchLogs(ctx *ucli.Context, app, service string, nodes []registry.Node) (
 	if err != nil {
 		return nil, err
 	}
-	query := url.Values{"project": {app}, "service": {service}, "lines": {"1"}}
+	query := nodeapi.LogQuery{Project: app, Services: []string{service}, Lines: []int{1}}
 	hasLine := map[string]bool{}
-	fanout.Run(ctx.Context, fanout.Request{Access: access, Path: "/v1/logs?" + query.Encode(), Timeout: searchTimeout}, nodes, fanout.Handler[ctl.LogEntry]{
-		Object: func(node string, _ ctl.LogEntry) { hasLine[node] = true },
-		End:    func(string, error) {}, // an unrelated node must not fail the command
-	})
+	for _, r := range nodeapi.Logs.Ask(ctx.Context, nodeapi.HTTP{Access: access}, nodes, searchTimeout, query) {
+		hasLine[r.Node] = len(r.Values) > 0 // an unrelated node's error must not fail the command
+	}
 	return slices.DeleteFunc(nodes, func(n registry.Node) bool { return !hasLine[n.Name] }), nil
 }

@@ -22,7 +22,7 @@ import (
 	"github.com/corebox-os/corebox/applets/internal/ctl"
 	"github.com/corebox-os/corebox/applets/internal/repeated"
 	"github.com/corebox-os/corebox/pkg/app/client/apps"
-	"github.com/corebox-os/corebox/pkg/app/client/fanout"
+	"github.com/corebox-os/corebox/pkg/app/client/nodeapi"
 	"github.com/corebox-os/corebox/pkg/base/cli"
 	"github.com/corebox-os/corebox/pkg/base/progress"
 )
@@ -113,7 +113,7 @@ func (c *Command) WithClient(ctx *ucli.Context, use func(*apps.Client) error) er
 	}
 	return ctl.WithStore(ctx, func(store *clientv3.Client) error {
 		client := &apps.Client{
-			Store: store, Access: access, Nodes: fanout.Nodes{Access: access},
+			Store: store, Access: access, Nodes: nodeapi.HTTP{Access: access},
 			Context: ctl.SelectedCluster(ctx).Name, Applets: c.Applets, Author: ctl.Author(ctx), Words: c.Words,
 			Say:      func(line string) { c.Sayf("%s", line) },
 			Warn:     func(line string) { c.Warnf("%s", line) },

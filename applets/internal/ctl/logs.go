@@ -6,15 +6,13 @@ import (
 	"encoding/json"
 	"fmt"
 	"math"
-	"net/url"
 	"slices"
-	"strconv"
 	"strings"
 	"time"
 
 	ucli "github.com/urfave/cli/v2"
 
-	"github.com/corebox-os/corebox/pkg/app/client/fanout"
+	"github.com/corebox-os/corebox/pkg/app/client/nodeapi"
 	"github.com/corebox-os/corebox/pkg/base/cli"
 	"github.com/corebox-os/corebox/pkg/base/date"
 	"github.com/corebox-os/corebox/pkg/base/span"
@@ -40,14 +38,6 @@ func LogsFlags() []ucli.Flag {
 	}
 }
 
-// A LogEntry is a message of `nodectl logs`.
-type LogEntry struct {
-	Time    time.Time `json:"time"`
-	Node    string    `json:"node"`
-	Source  string    `json:"source"`
-	Message string    `json:"message"`
-}
-
 // parseSince reads a duration before now, or a time as date(1) does.
 func parseSince(text string, now time.Time) (time.Time, error) {
 	if ago, err := span.WithDays(text); err == nil {
@@ -68,60 +58,49 @@ func parseSince(text string, now time.Time) (time.Time, error) {
 }
 
 // ProjectLogsQuery is LogsQuery for the containers of a project, of which a node sends any number of lines.
-func ProjectLogsQuery(ctx *ucli.Context, now time.Time, project string, services []string) (url.Values, error) {
+func ProjectLogsQuery(ctx *ucli.Context, now time.Time, project string, services []string) (nodeapi.LogQuery, error) {
 	query, err := logsQuery(ctx, now, AllLogLines)
-	if err != nil {
-		return nil, err
-	}
-	query["project"], query["service"] = []string{project}, services
-	return query, nil
+	query.Project, query.Services = project, services
+	return query, err
 }
 
-// LogsQuery checks the options, and returns the query for the nodes' route /v1/logs.
-func LogsQuery(ctx *ucli.Context, now time.Time) (url.Values, error) {
+// LogsQuery checks the options, and returns what they select.
+func LogsQuery(ctx *ucli.Context, now time.Time) (nodeapi.LogQuery, error) {
 	return logsQuery(ctx, now, MaxLogLines)
 }
 
-func logsQuery(ctx *ucli.Context, now time.Time, most int) (url.Values, error) {
+func logsQuery(ctx *ucli.Context, now time.Time, most int) (query nodeapi.LogQuery, err error) {
 	if err := cmp.Or(WantOperands(ctx, 0, 0), Exclusive(ctx, "container", "unit")); err != nil {
-		return nil, err
+		return query, err
 	}
-	query := url.Values{"follow": {strconv.FormatBool(ctx.Bool("follow"))}}
-	for _, unit := range ctx.StringSlice("unit") {
+	query = nodeapi.LogQuery{Units: ctx.StringSlice("unit"), Container: ctx.String("container"), Follow: ctx.Bool("follow")}
+	for _, unit := range query.Units {
 		if err := service.CheckUnit(unit); err != nil {
-			return nil, cli.Usagef("%w", err)
+			return query, cli.Usagef("%w", err)
 		}
-		query.Add("unit", unit)
 	}
 	lines := ctx.Int("lines")
 	switch {
 	case lines < 0 || lines > most:
-		return nil, cli.Usagef("--lines must be from 0 to %d", most)
-	case ctx.IsSet("container") && ctx.String("container") == "":
-		return nil, cli.Usagef("--container needs a name")
+		return query, cli.Usagef("--lines must be from 0 to %d", most)
+	case ctx.IsSet("container") && query.Container == "":
+		return query, cli.Usagef("--container needs a name")
 	case ctx.IsSet("since") && !ctx.IsSet("lines"):
 		lines = most
 	}
-	query.Set("lines", strconv.Itoa(min(lines, MaxLogLines)))
-	if most > MaxLogLines { // release 0.8.0 reads only the first value
-		query.Add("lines", strconv.Itoa(lines))
+	query.Lines = []int{min(lines, MaxLogLines)}
+	if most > MaxLogLines {
+		query.Lines = append(query.Lines, lines)
 	}
 	if ctx.IsSet("since") {
-		since, err := parseSince(ctx.String("since"), now)
-		if err != nil {
-			return nil, err
-		}
-		query.Set("since", since.UTC().Format(time.RFC3339Nano))
+		query.Since, err = parseSince(ctx.String("since"), now)
 	}
-	if ctx.IsSet("container") {
-		query.Set("container", ctx.String("container"))
-	}
-	return query, nil
+	return query, err
 }
 
 // PrintLogs asks the nodes that the options choose for the logs of a query, and prints them merged by time.
-func PrintLogs(c *cli.Call, ctx *ucli.Context, query url.Values) error {
-	_, nodes, err := Targets(ctx, "")
+func PrintLogs(c *cli.Call, ctx *ucli.Context, query nodeapi.LogQuery) error {
+	_, nodes, err := Targets(ctx)
 	if err != nil {
 		return err
 	}
@@ -129,48 +108,18 @@ func PrintLogs(c *cli.Call, ctx *ucli.Context, query url.Values) error {
 }
 
 // PrintLogsOf is PrintLogs for some nodes.
-func PrintLogsOf(c *cli.Call, ctx *ucli.Context, nodes []registry.Node, query url.Values) error {
+func PrintLogsOf(c *cli.Call, ctx *ucli.Context, nodes []registry.Node, query nodeapi.LogQuery) error {
 	access, err := OperatorAccess(ctx)
 	if err != nil {
 		return err
 	}
-	request := fanout.Request{Access: access, Path: "/v1/logs?" + query.Encode(), Timeout: ctx.Duration("timeout"), Follow: ctx.Bool("follow")}
-	request.IsLong = len(query["lines"]) > 1
-	if request.Follow && len(nodes) > fanout.MaxFollowed {
-		return fmt.Errorf("cannot follow %d nodes: choose up to %d with --selector or --node", len(nodes), fanout.MaxFollowed)
+	transport, ends := nodeapi.HTTP{Access: access}, &Tally{Call: c}
+	if query.Follow {
+		err = followLogs(ctx, transport, nodes, query, ends)
+	} else {
+		err = printPastLogs(ctx, nodeapi.Logs.Ask(ctx.Context, transport, nodes, ctx.Duration("timeout"), query), query.IsLong(), ends)
 	}
-
-	call, cancel := context.WithCancelCause(ctx.Context)
-	defer cancel(nil)
-	var entries []LogEntry
-	counts := map[string]int{}
-	ends := Tally{Call: c}
-	fanout.Run(call, request, nodes, fanout.Handler[LogEntry]{
-		Object: func(node string, e LogEntry) {
-			e.Node = node
-			if !request.Follow {
-				entries = append(entries, e)
-				if !strings.HasSuffix(e.Source, ")") { // the limit is not for a container that is "(removed)" or "(reverted)"
-					counts[node]++
-				}
-			} else if err := printEntries(c, ctx, e); err != nil {
-				cancel(err)
-			}
-		},
-		End: func(node string, err error) {
-			if call.Err() == nil {
-				ends.End(node, err)
-			}
-			if counts[node] == MaxLogLines && !ctx.IsSet("lines") && !request.IsLong {
-				_, _ = fmt.Fprintf(c.Err, "%s: %s: only the newest %d messages are shown\n", c.Name, node, MaxLogLines) // only a note
-			}
-		},
-	})
-	if call.Err() != nil {
-		return context.Cause(call)
-	}
-	slices.SortStableFunc(entries, func(a, b LogEntry) int { return cmp.Or(a.Time.Compare(b.Time), cmp.Compare(a.Node, b.Node)) })
-	if err := printEntries(c, ctx, entries...); err != nil {
+	if err != nil {
 		return err
 	}
 	if ends.NotFound == len(nodes) {
@@ -179,8 +128,46 @@ func PrintLogsOf(c *cli.Call, ctx *ucli.Context, nodes []registry.Node, query ur
 	return ends.Err()
 }
 
+func followLogs(ctx *ucli.Context, transport nodeapi.HTTP, nodes []registry.Node, query nodeapi.LogQuery, ends *Tally) error {
+	if len(nodes) > nodeapi.MaxFollowed {
+		return fmt.Errorf("cannot follow %d nodes: choose up to %d with --selector or --node", len(nodes), nodeapi.MaxFollowed)
+	}
+	call, cancel := context.WithCancelCause(ctx.Context)
+	defer cancel(nil)
+	nodeapi.Logs.Follow(call, transport, nodes, ctx.Duration("timeout"), query, func(node string, e nodeapi.LogEntry) {
+		e.Node = node
+		if err := printEntries(ends.Call, ctx, e); err != nil {
+			cancel(err)
+		}
+	}, func(node string, err error) {
+		if call.Err() == nil {
+			ends.End(node, err)
+		}
+	})
+	return context.Cause(call)
+}
+
+func printPastLogs(ctx *ucli.Context, responses []nodeapi.Response[nodeapi.LogEntry], isLong bool, ends *Tally) error {
+	if err := context.Cause(ctx.Context); err != nil {
+		return err
+	}
+	var entries []nodeapi.LogEntry
+	for _, r := range responses {
+		ends.End(r.Node, r.Err)
+		if len(r.Values) >= MaxLogLines && !ctx.IsSet("lines") && !isLong {
+			_, _ = fmt.Fprintf(ends.Call.Err, "%s: %s: only the newest %d messages are shown\n", ends.Call.Name, r.Node, MaxLogLines) // only a note
+		}
+		for _, e := range r.Values {
+			e.Node = r.Node
+			entries = append(entries, e)
+		}
+	}
+	slices.SortStableFunc(entries, func(a, b nodeapi.LogEntry) int { return cmp.Or(a.Time.Compare(b.Time), cmp.Compare(a.Node, b.Node)) })
+	return printEntries(ends.Call, ctx, entries...)
+}
+
 // printEntries starts every line with its node, so that a message cannot pose as another node's.
-func printEntries(c *cli.Call, ctx *ucli.Context, entries ...LogEntry) error {
+func printEntries(c *cli.Call, ctx *ucli.Context, entries ...nodeapi.LogEntry) error {
 	asJSON := ctx.String("output") == "json"
 	for _, e := range entries {
 		if asJSON {

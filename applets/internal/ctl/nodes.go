@@ -10,43 +10,44 @@ import (
 	ucli "github.com/urfave/cli/v2"
 	clientv3 "go.etcd.io/etcd/client/v3"
 
-	"github.com/corebox-os/corebox/pkg/app/client/fanout"
+	"github.com/corebox-os/corebox/pkg/app/client/nodeapi"
 	"github.com/corebox-os/corebox/pkg/app/rollout"
 	"github.com/corebox-os/corebox/pkg/base/cli"
 	"github.com/corebox-os/corebox/pkg/cluster/registry"
+	"github.com/corebox-os/corebox/pkg/model/errcode"
 	"github.com/corebox-os/corebox/pkg/model/layout"
 )
 
-// Targets returns the request for a path, and the nodes that the options choose. It needs no quorum.
+// Targets returns the way to the nodes, and those that the options choose. It needs no quorum.
 // It refuses every role but the operator and the others that are named.
-func Targets(ctx *ucli.Context, path string, others ...layout.Role) (fanout.Request, []registry.Node, error) {
-	request, entries, err := TargetEntries(ctx, path, others...)
-	return request, nodesOf(entries), err
+func Targets(ctx *ucli.Context, others ...layout.Role) (nodeapi.HTTP, []registry.Node, error) {
+	transport, entries, err := TargetEntries(ctx, others...)
+	return transport, nodesOf(entries), err
 }
 
 // TargetEntries is Targets with the nodes' statuses.
-func TargetEntries(ctx *ucli.Context, path string, others ...layout.Role) (fanout.Request, []registry.Entry, error) {
-	request := fanout.Request{Path: path, Timeout: ctx.Duration("timeout")}
+func TargetEntries(ctx *ucli.Context, others ...layout.Role) (nodeapi.HTTP, []registry.Entry, error) {
+	var transport nodeapi.HTTP
 	selector, err := rollout.ParseSelector(ctx.String("selector"))
 	if err != nil {
-		return request, nil, cli.Usagef("%w", err)
+		return transport, nil, cli.Usagef("%w", err)
 	}
-	request.Access, err = accessAs(ctx, others...)
+	transport.Access, err = accessAs(ctx, others...)
 	if err != nil {
-		return request, nil, err
+		return transport, nil, err
 	}
 	var entries []registry.Entry
 	err = WithStore(ctx, func(store *clientv3.Client) (err error) {
-		call, cancel := context.WithTimeout(ctx.Context, min(request.Timeout, time.Minute))
+		call, cancel := context.WithTimeout(ctx.Context, min(ctx.Duration("timeout"), time.Minute))
 		defer cancel()
 		entries, _, err = registry.List(call, store, clientv3.WithSerializable())
 		return ExplainStore(ctx, err)
 	})
 	if err != nil {
-		return request, nil, err
+		return transport, nil, err
 	}
 	entries, err = chooseEntries(entries, selector, ctx.StringSlice("node"))
-	return request, entries, err
+	return transport, entries, err
 }
 
 // ChooseNodes includes nodes that are down: they may only be cut off from the store.
@@ -93,7 +94,7 @@ type Tally struct {
 func (t *Tally) End(node string, err error) {
 	t.nodes++
 	switch {
-	case errors.Is(err, fanout.ErrNotFound):
+	case errors.Is(err, errcode.NotFound):
 		t.NotFound++
 	case err != nil:
 		t.Failed++

@@ -5,8 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"net/http"
-	"net/url"
 	"os"
 	"os/signal"
 	"slices"
@@ -20,12 +18,13 @@ import (
 
 	"github.com/corebox-os/corebox/applets/internal/repeated"
 	"github.com/corebox-os/corebox/pkg/app/client/apps"
-	"github.com/corebox-os/corebox/pkg/app/client/fanout"
+	"github.com/corebox-os/corebox/pkg/app/client/nodeapi"
 	"github.com/corebox-os/corebox/pkg/app/console"
 	"github.com/corebox-os/corebox/pkg/base/cli"
 	"github.com/corebox-os/corebox/pkg/cluster/local"
 	"github.com/corebox-os/corebox/pkg/cluster/pki"
 	"github.com/corebox-os/corebox/pkg/cluster/registry"
+	"github.com/corebox-os/corebox/pkg/model/errcode"
 	"github.com/corebox-os/corebox/pkg/model/layout"
 )
 
@@ -69,7 +68,11 @@ func RunSession(ctx *ucli.Context, words apps.Words) error {
 	if err != nil {
 		return err
 	}
-	node, conn, err := ConnectSession(ctx, words, name, service, ctx.Command.Name)
+	route := nodeapi.Exec
+	if ctx.Command.Name == "run" {
+		route = nodeapi.Run
+	}
+	node, conn, err := ConnectSession(ctx, words, name, service, route)
 	if err != nil {
 		return cli.ExitWith(exitNoStatus, err)
 	}
@@ -119,9 +122,8 @@ func sessionRequest(ctx *ucli.Context) (console.Request, error) {
 
 // ConnectSession asks one node after the other, and tries the next route only if all say that they lack the service.
 // Nothing has started when it returns.
-func ConnectSession(ctx *ucli.Context, words apps.Words, name, service string, routes ...string) (node string, conn io.ReadWriteCloser, err error) {
-	request := fanout.Request{Method: http.MethodPost, Protocol: console.Protocol, Timeout: ctx.Duration("timeout")}
-	request.Access, err = sessionAccess(ctx, name)
+func ConnectSession(ctx *ucli.Context, words apps.Words, name, service string, routes ...nodeapi.Route[nodeapi.Service, nodeapi.None]) (node string, conn io.ReadWriteCloser, err error) {
+	access, err := sessionAccess(ctx, name)
 	if err != nil {
 		return "", nil, err
 	}
@@ -130,14 +132,13 @@ func ConnectSession(ctx *ucli.Context, words apps.Words, name, service string, r
 		return "", nil, err
 	}
 	for _, route := range routes {
-		request.Path = "/v1/sessions/" + name + "/" + url.PathEscape(service) + "/" + route
 		var failures []string
 		for _, n := range nodes {
-			conn, err := fanout.Upgrade(ctx.Context, request, n)
+			conn, err := route.Open(ctx.Context, nodeapi.HTTP{Access: access}, n, ctx.Duration("timeout"), nodeapi.Service{Group: name, Name: service})
 			switch {
 			case err == nil:
 				return n.Name, conn, nil
-			case errors.Is(err, fanout.ErrElsewhere):
+			case errors.Is(err, errcode.Elsewhere):
 			default:
 				failures = append(failures, OneLine(n.Name+": "+err.Error()))
 			}

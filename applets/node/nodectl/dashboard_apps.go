@@ -4,14 +4,11 @@ import (
 	"context"
 	"encoding/json"
 	"errors"
-	"net/url"
 	"slices"
-	"strconv"
 	"time"
 
-	"github.com/corebox-os/corebox/applets/internal/ctl"
 	"github.com/corebox-os/corebox/pkg/app/client/apps"
-	"github.com/corebox-os/corebox/pkg/app/client/fanout"
+	"github.com/corebox-os/corebox/pkg/app/client/nodeapi"
 )
 
 // dashboardApplications implements dashboard.Applications.
@@ -48,19 +45,16 @@ func (d dashboardApplications) Logs(ctx context.Context, name string) ([]byte, e
 	if err != nil {
 		return nil, err
 	}
-	query := url.Values{"project": {name}, "lines": {strconv.Itoa(newest)}}
-	entries := []ctl.LogEntry{}
-	fanout.Run(ctx, fanout.Request{Access: d.Access, Path: "/v1/logs?" + query.Encode(), Timeout: 30 * time.Second}, nodes, fanout.Handler[ctl.LogEntry]{
-		Object: func(node string, e ctl.LogEntry) {
-			e.Node = node
+	entries := []nodeapi.LogEntry{}
+	for _, r := range nodeapi.Logs.Ask(ctx, d.Nodes, nodes, 30*time.Second, nodeapi.LogQuery{Project: name, Lines: []int{newest}}) {
+		for _, e := range r.Values {
+			e.Node = r.Node
 			entries = append(entries, e)
-		},
-		End: func(node string, err error) {
-			if err != nil {
-				entries = append(entries, ctl.LogEntry{Time: time.Now(), Node: node, Source: "nodectl", Message: "cannot read the logs: " + err.Error()})
-			}
-		},
-	})
-	slices.SortStableFunc(entries, func(a, b ctl.LogEntry) int { return a.Time.Compare(b.Time) })
+		}
+		if r.Err != nil {
+			entries = append(entries, nodeapi.LogEntry{Time: time.Now(), Node: r.Node, Source: "nodectl", Message: "cannot read the logs: " + r.Err.Error()})
+		}
+	}
+	slices.SortStableFunc(entries, func(a, b nodeapi.LogEntry) int { return a.Time.Compare(b.Time) })
 	return json.Marshal(entries[max(0, len(entries)-newest):])
 }

@@ -2,7 +2,6 @@ package nodectl
 
 import (
 	"cmp"
-	"fmt"
 	"slices"
 	"strings"
 	"time"
@@ -11,7 +10,7 @@ import (
 
 	"github.com/corebox-os/corebox/applets/internal/appverb"
 	"github.com/corebox-os/corebox/applets/internal/ctl"
-	"github.com/corebox-os/corebox/pkg/app/client/fanout"
+	"github.com/corebox-os/corebox/pkg/app/client/nodeapi"
 	"github.com/corebox-os/corebox/pkg/base/cli"
 )
 
@@ -60,33 +59,26 @@ func inspectCommands(call *cli.Call) []*ucli.Command {
 	}
 }
 
-// A containerRow is a line of `nodectl ps`.
-type containerRow struct {
-	Node    string    `json:"node"`
-	ID      string    `json:"id"`
-	Name    string    `json:"name"`
-	Image   string    `json:"image"`
-	State   string    `json:"state"`
-	Status  string    `json:"status"`
-	Created time.Time `json:"created"`
-	Ports   []string  `json:"ports"`
-}
-
 func (c inspectVerbs) ps(ctx *ucli.Context) error {
 	if err := ctl.WantOperands(ctx, 0, 0); err != nil {
 		return err
 	}
-	request, nodes, err := ctl.Targets(ctx, fmt.Sprint("/v1/containers?all=", ctx.Bool("all")))
+	transport, nodes, err := ctl.Targets(ctx)
 	if err != nil {
 		return err
 	}
-	containers := []containerRow{}
+	containers := []nodeapi.Container{}
 	ends := ctl.Tally{Call: c.Call}
-	fanout.Run(ctx.Context, request, nodes, fanout.Handler[containerRow]{End: ends.End, Object: func(node string, row containerRow) {
-		row.Node = node
-		containers = append(containers, row)
-	}})
-	slices.SortFunc(containers, func(a, b containerRow) int { return cmp.Or(cmp.Compare(a.Node, b.Node), cmp.Compare(a.Name, b.Name)) })
+	for _, r := range nodeapi.Containers.Ask(ctx.Context, transport, nodes, ctx.Duration("timeout"), nodeapi.ContainerQuery{All: ctx.Bool("all")}) {
+		ends.End(r.Node, r.Err)
+		for _, row := range r.Values {
+			row.Node = r.Node
+			containers = append(containers, row)
+		}
+	}
+	slices.SortFunc(containers, func(a, b nodeapi.Container) int {
+		return cmp.Or(cmp.Compare(a.Node, b.Node), cmp.Compare(a.Name, b.Name))
+	})
 	rows := [][]string{{"NODE", "NAME", "IMAGE", "STATUS", "PORTS"}}
 	for _, one := range containers {
 		rows = append(rows, []string{one.Node, one.Name, one.Image, one.Status, strings.Join(one.Ports, ", ")})

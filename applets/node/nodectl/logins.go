@@ -62,7 +62,7 @@ func (g groupVerbs) withLogins(least, most int, action func(loginsCall) error) u
 		if least > 0 && (ctx.IsSet("node") || ctx.IsSet("selector")) {
 			return cli.Usagef("a key is revoked on all nodes or on none; leave out --node and --selector")
 		}
-		_, entries, err := ctl.TargetEntries(ctx, "")
+		_, entries, err := ctl.TargetEntries(ctx)
 		if err != nil {
 			return err
 		}
@@ -307,7 +307,7 @@ func markDown(all []apps.NodeLogins, entries []registry.Entry) []apps.NodeLogins
 	all = slices.Clone(all)
 	for i, node := range all {
 		isDown := slices.ContainsFunc(entries, func(e registry.Entry) bool { return e.Name == node.Node && e.Status == nil })
-		if isDown && node.Err != nil && !errors.Is(node.Err, apps.ErrOldRelease) {
+		if isDown && node.Err != nil {
 			all[i].Err = apps.ErrNodeDown
 		}
 	}
@@ -325,8 +325,6 @@ func (g groupVerbs) awaitRevocation(c loginsCall, keys []string) error {
 			switch {
 			case errors.Is(node.Err, apps.ErrNodeDown):
 				down.Addf(node.Node, "down or cut off; it still admits the keys until it reaches the store, also while it boots")
-			case errors.Is(node.Err, apps.ErrOldRelease):
-				open.Addf(node.Node, "%v, so it admits the keys until its upgrade", node.Err)
 			case node.Err == nil && !node.IsBehind:
 			case !isLast:
 				waiting = append(waiting, node.Node)

@@ -3,11 +3,8 @@ package nodectl
 import (
 	"cmp"
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
-	"net/http"
-	"net/url"
 	"slices"
 	"strings"
 	"time"
@@ -17,7 +14,7 @@ import (
 
 	"github.com/corebox-os/corebox/applets/internal/ctl"
 	"github.com/corebox-os/corebox/pkg/app/client/apps"
-	"github.com/corebox-os/corebox/pkg/app/client/fanout"
+	"github.com/corebox-os/corebox/pkg/app/client/nodeapi"
 	"github.com/corebox-os/corebox/pkg/app/client/overview"
 	"github.com/corebox-os/corebox/pkg/app/rollout"
 	"github.com/corebox-os/corebox/pkg/base/cli"
@@ -52,7 +49,7 @@ func (c inspectVerbs) reboot(ctx *ucli.Context) error {
 	}
 	return ctl.WithStore(ctx, func(store *clientv3.Client) error {
 		r := reboot{verbs: c, timeout: ctx.Duration("timeout"), isForced: ctx.Bool("force"), waits: !ctx.Bool("no-wait")}
-		r.reader = &apps.Reader{Store: store, Access: access, Nodes: fanout.Nodes{Access: access}, Depth: apps.Brief}
+		r.reader = &apps.Reader{Store: store, Access: access, Nodes: nodeapi.HTTP{Access: access}, Depth: apps.Brief}
 		cluster, err := r.readCluster(ctx.Context)
 		if err != nil {
 			return ctl.ExplainStore(ctx, err)
@@ -170,10 +167,12 @@ func (r reboot) one(ctx context.Context, name string) error {
 			return err
 		}
 	}
-	request := fanout.Request{Access: r.reader.Access, Path: "/v1/reboot?timeout=" + url.QueryEscape(r.timeout.String()), Timeout: r.timeout}
-	state, err := r.verbs.order(ctx, request, node.Node)
-	_, refused := errors.AsType[fanout.Failure](err)
-	if state != "rebooting" || refused { // any other error is noded stopping
+	state := ""
+	err = nodeapi.Reboot.Each(ctx, r.reader.Nodes, node.Node, r.timeout, nodeapi.None{}, func(step nodeapi.Step) {
+		state = step.State
+		r.verbs.say(name + ": " + state)
+	})
+	if state != "rebooting" || nodeapi.HasResponded(err) { // any other error is noded stopping
 		return errors.New(ctl.OneLine(fmt.Sprintf("%s: %v", name, err)))
 	}
 	if !r.waits {
@@ -186,33 +185,17 @@ func (r reboot) one(ctx context.Context, name string) error {
 type workingNode struct {
 	entry    registry.Entry
 	services []string
-	baseline json.RawMessage // of its health gate; nil if it has given none
+	baseline nodeapi.Baseline // of its health gate; nil if it has given none
 }
 
 // gateTimeout allows for health checks that are slow.
 const gateTimeout = 3 * time.Minute
 
-// askGate returns the one object of a node's response.
-func askGate[T any](ctx context.Context, access local.Access, node registry.Node, method string, body []byte) (value T, err error) {
-	request := fanout.Request{Access: access, Method: method, Path: "/v1/gate", Bodies: map[string][]byte{node.Name: body}, Timeout: gateTimeout}
-	hasValue := false
-	fanout.Run(ctx, request, []registry.Node{node}, fanout.Handler[T]{
-		Object: func(_ string, v T) { value, hasValue = v, true },
-		End:    func(_ string, failure error) { err = failure },
-	})
-	if err == nil && !hasValue {
-		err = errors.New("its response is empty")
-	}
-	return value, err
-}
-
-func (r reboot) captureBaseline(ctx context.Context, node registry.Node) (json.RawMessage, error) {
-	baseline, err := askGate[json.RawMessage](ctx, r.reader.Access, node, http.MethodGet, nil)
+func (r reboot) captureBaseline(ctx context.Context, node registry.Node) (nodeapi.Baseline, error) {
+	baseline, err := nodeapi.GetBaseline.Value(ctx, r.reader.Nodes, node, gateTimeout, nodeapi.None{})
 	switch {
 	case err == nil:
 		return baseline, nil
-	case errors.Is(err, fanout.ErrNotFound):
-		r.verbs.say(node.Name + ": its release is before 0.9.0, so only its reported problems will be compared, and not its units")
 	case r.isForced:
 		r.verbs.say(fmt.Sprintf("%s: its units will not be compared: %v", node.Name, err))
 	default:
@@ -260,11 +243,8 @@ func (r reboot) returned(ctx context.Context, before registry.Entry) (now regist
 
 // judge fails while a node does not pass the gate of an update, has a new problem, or lacks a service of an application.
 func (r reboot) judge(ctx context.Context, before workingNode, now registry.Entry) error {
-	type verdict struct {
-		Problem string `json:"problem"`
-	}
 	if before.baseline != nil {
-		v, err := askGate[verdict](ctx, r.reader.Access, now.Node, http.MethodPost, before.baseline)
+		v, err := nodeapi.PassGate.Value(ctx, r.reader.Nodes, now.Node, gateTimeout, nodeapi.Payload[nodeapi.Baseline]{Body: before.baseline})
 		if err != nil {
 			return fmt.Errorf("cannot run its health gate: %w", err)
 		}

@@ -42,7 +42,7 @@ func (c inspectVerbs) upgrade(ctx *ucli.Context) error {
 	if err := checkImageChoice(ctx); err != nil {
 		return err
 	}
-	request, members, err := ctl.TargetEntries(ctx, "", layout.Upgrader)
+	transport, members, err := ctl.TargetEntries(ctx, layout.Upgrader)
 	if err != nil {
 		return err
 	}
@@ -66,7 +66,7 @@ func (c inspectVerbs) upgrade(ctx *ucli.Context) error {
 	o.Problems, _ = readProblems(ctx, 5*time.Second) // they only add a warning, and an upgrade may be what repairs the store
 	var nodes []upgrade.Node
 	for _, member := range members {
-		nodes = append(nodes, upgrade.Member(request.Access, member))
+		nodes = append(nodes, upgrade.Member(transport, member))
 	}
 	if err := upgrade.Run(untilSignal, nodes, o); err != nil {
 		return errors.New(ctl.OneLine(err.Error()))

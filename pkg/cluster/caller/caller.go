@@ -10,6 +10,7 @@ import (
 
 	"github.com/corebox-os/corebox/pkg/cluster/pki"
 	"github.com/corebox-os/corebox/pkg/cluster/registry"
+	"github.com/corebox-os/corebox/pkg/model/errcode"
 	"github.com/corebox-os/corebox/pkg/model/layout"
 )
 
@@ -28,7 +29,7 @@ func Verify(chain []*x509.Certificate, role layout.Role, trust registry.Trust, n
 		return fmt.Errorf("permission denied: %w", err)
 	}
 	if _, revoked := trust.Revoked[leaf.Subject.SerialNumber]; revoked {
-		return fmt.Errorf("permission denied: the certificate of %s was revoked", leaf.Subject.CommonName)
+		return errcode.Revoked.Mark(fmt.Errorf("permission denied: the certificate of %s was revoked", leaf.Subject.CommonName))
 	}
 	if !pki.HasRole(leaf, role) {
 		return fmt.Errorf("permission denied: this needs the role %s, and %s has %v", role, leaf.Subject.CommonName, leaf.Subject.Organization)

@@ -22,6 +22,7 @@ import (
 	"github.com/corebox-os/corebox/pkg/base/version"
 	"github.com/corebox-os/corebox/pkg/cluster/local"
 	"github.com/corebox-os/corebox/pkg/cluster/pki"
+	"github.com/corebox-os/corebox/pkg/model/errcode"
 	"github.com/corebox-os/corebox/pkg/model/layout"
 )
 
@@ -37,10 +38,11 @@ const (
 // A rejection says that the node and the credentials do not accept each other.
 type rejection struct{ error }
 
-// IsRevoked reports whether a node has said that the user's certificate was revoked. Nodes say that only in words.
+func (r rejection) Unwrap() error { return r.error }
+
+// IsRevoked reports whether a node has said that the user's certificate was revoked.
 func IsRevoked(err error) bool {
-	_, rejected := errors.AsType[rejection](err)
-	return rejected && strings.Contains(err.Error(), " was revoked")
+	return errors.As(err, new(rejection)) && errors.Is(err, errcode.Revoked)
 }
 
 // A relay is the client of pkg/cluster/relay, which describes the protocol.
@@ -181,7 +183,8 @@ func upgrade(conn net.Conn) (upgraded net.Conn, status []byte, err error) {
 func reasonOf(response *http.Response) error {
 	reason, _ := io.ReadAll(io.LimitReader(response.Body, 300)) // as much as there is
 	isControl := func(r rune) bool { return r < ' ' }
-	return errors.New(string(bytes.Join(bytes.FieldsFunc(reason, isControl), []byte(" "))))
+	text := string(bytes.Join(bytes.FieldsFunc(reason, isControl), []byte(" ")))
+	return errcode.Code(response.Header.Get(errcode.Header)).Received(cmp.Or(text, response.Status))
 }
 
 // close may be called on nil, and repeatedly.

@@ -55,7 +55,7 @@ func runRollouts(ctx context.Context, env *Env) error {
 	var images sync.WaitGroup
 	defer images.Wait()
 	images.Go(func() { newBlobServer(env, store).KeepImages(ctx) })
-	status := &appstatus.Reader{Store: store, Access: access, Nodes: nodeapi.DirectAs(access)}
+	status := &appstatus.Reader{Store: store, Access: access, Nodes: nodeapi.HTTP{Access: access}}
 	replica := autoupdate.Replica{Name: env.Name, Status: status, Cache: env.Root.Path("/var/cache/corebox"), Log: env.Log}
 	images.Go(func() { autoupdate.Run(ctx, replica) })
 	images.Go(func() { saveCluster(ctx, env, store) })

@@ -55,7 +55,7 @@ func (s source) nodes(pkg string) (all []ast.Node) {
 	return all
 }
 
-// routes returns "PACKAGE PATTERN" for each pattern of a ServeMux, and for each path that a handler compares itself.
+// routes returns "PACKAGE PATTERN" for each row of nodeapi's table, each pattern of a ServeMux, and for each path that a handler compares itself.
 func (s source) routes() (routes []string) {
 	isPath := func(e ast.Expr) bool { return e != nil && strings.HasSuffix(types.ExprString(e), ".URL.Path") }
 	for pkg := range s {
@@ -65,6 +65,10 @@ func (s source) routes() (routes []string) {
 			case *ast.CallExpr:
 				if f, isMethod := n.Fun.(*ast.SelectorExpr); isMethod && (f.Sel.Name == "Handle" || f.Sel.Name == "HandleFunc") && len(n.Args) == 2 {
 					patterns = append(patterns, n.Args[0])
+				}
+			case *ast.KeyValueExpr:
+				if types.ExprString(n.Key) == "Pattern" && (pkg == "nodeapi" || pkg == "inspect") {
+					routes = append(routes, "inspect "+s.evaluate(pkg, n.Value))
 				}
 			case *ast.BinaryExpr:
 				if isPath(n.X) {
@@ -79,7 +83,9 @@ func (s source) routes() (routes []string) {
 			}
 		}
 		for _, pattern := range patterns {
-			routes = append(routes, pkg+" "+s.evaluate(pkg, pattern))
+			if types.ExprString(pattern) != "route.Pattern" { // which is a row of the table
+				routes = append(routes, pkg+" "+s.evaluate(pkg, pattern))
+			}
 		}
 	}
 	return routes
@@ -98,11 +104,6 @@ func (s source) evaluate(pkg string, expression ast.Expr) string {
 		for _, node := range s.nodes(pkg) {
 			if n, isSpec := node.(*ast.ValueSpec); isSpec && n.Names[0].Name == e.Name && len(n.Values) > 0 {
 				return s.evaluate(pkg, n.Values[0])
-			}
-		}
-		for _, node := range s.nodes(pkg) {
-			if n, isAssignment := node.(*ast.AssignStmt); isAssignment && n.Tok == token.DEFINE && types.ExprString(n.Lhs[0]) == e.Name {
-				return s.evaluate(pkg, n.Rhs[0])
 			}
 		}
 	}

@@ -65,27 +65,22 @@ var admitted = map[string]string{
 	"inspect POST /v1/upgrade/confirm": operators + " upgrader",
 	"inspect /v1/relay":                writers + " other-deployer application reader reader-of-shop upgrader",
 
-	"inspect GET /v1/groups/{name}/vitals":            writers,
-	"inspect GET /v1/groups/{name}/data":              writers,
-	"inspect GET /v1/groups/{name}/visits":            writers,
-	"inspect POST /v1/groups/{name}/foresee":          writers,
-	"inspect POST /v1/groups/{name}/preview":          writers,
-	"inspect POST /v1/groups/{name}/reapply":          writers,
-	"inspect POST /v1/groups/{name}/repair":           writers,
-	"inspect POST /v1/groups/{name}/back-up":          writers,
-	"inspect POST /v1/groups/{name}/transfer":         operators,
-	"inspect POST /v1/groups/{name}/delete-leftovers": operators,
+	"inspect GET /v1/groups/{group}/vitals":            writers,
+	"inspect GET /v1/groups/{group}/data":              writers,
+	"inspect GET /v1/groups/{group}/visits":            writers,
+	"inspect POST /v1/groups/{group}/foresee":          writers,
+	"inspect POST /v1/groups/{group}/preview":          writers,
+	"inspect POST /v1/groups/{group}/reapply":          writers,
+	"inspect POST /v1/groups/{group}/repair":           writers,
+	"inspect POST /v1/groups/{group}/back-up":          writers,
+	"inspect POST /v1/groups/{group}/transfer":         operators,
+	"inspect POST /v1/groups/{group}/delete-leftovers": operators,
 
-	"inspect POST /v1/sessions/{group}/{service}/exec":          shells,
-	"inspect POST /v1/sessions/{group}/{service}/exec/v2":       shells,
-	"inspect POST /v1/sessions/{group}/{service}/run":           shells,
-	"inspect POST /v1/sessions/{group}/{service}/run/v2":        shells,
-	"inspect POST /v1/sessions/{group}/{service}/cp":            shells,
-	"inspect POST /v1/sessions/{group}/{service}/cp/v2":         shells,
-	"inspect POST /v1/sessions/{group}/{service}/cp-stopped":    shells,
-	"inspect POST /v1/sessions/{group}/{service}/cp-stopped/v2": shells,
-	"inspect POST /v1/sessions/{group}/{service}/forward":       shells,
-	"inspect POST /v1/sessions/{group}/{service}/forward/v2":    shells,
+	"inspect POST /v1/sessions/{group}/{service}/exec":       shells,
+	"inspect POST /v1/sessions/{group}/{service}/run":        shells,
+	"inspect POST /v1/sessions/{group}/{service}/cp":         shells,
+	"inspect POST /v1/sessions/{group}/{service}/cp-stopped": shells,
+	"inspect POST /v1/sessions/{group}/{service}/forward":    shells,
 
 	"enroll POST /v1/enroll":    anyCertificate,
 	"enroll POST /v1/trust":     anyCertificate,
@@ -112,6 +107,7 @@ var admitted = map[string]string{
 // withoutRoles are the patterns that look at no certificate.
 var withoutRoles = []string{
 	"enroll POST /v1/escrow/", "enroll /v1/groups/", // they only lead to the routes of escrow and blobserver
+	"inspect /",          // it tells an operator that there is no such route
 	"agent GET /metrics", // for everybody, if the owner has set an address
 	// For root alone. See TestOnlyRootMayUseTheLocalSocket in discovery.
 	"discovery POST /check", "discovery POST /data", "discovery POST /belongs",
@@ -237,6 +233,7 @@ func TestWhoMayUseEachRoute(t *testing.T) {
 			isMalformed := strings.HasPrefix(body, "expected ") // escrow says so with 403 too
 			failsHandshake := status == 0 && caller == "no certificate" && !strings.HasPrefix(route, "inspect ")
 			require.True(t, status != 0 || failsHandshake, "%s, as %s: %s", route, caller, body)
+			assert.NotEqual(t, "the node has no such route", body, route)
 			isDenied := failsHandshake || status == http.StatusForbidden && !isMalformed
 			assert.Equal(t, want, !isDenied, "%s, as %s: %d %s", route, caller, status, body)
 		}
@@ -268,18 +265,7 @@ func TestTheHelperLearnsWhichRouteATransferHasTaken(t *testing.T) {
 func TestEveryRouteIsListed(t *testing.T) {
 	p, served := newPorts(t), readSource(t, "../../noded", "../../app", "../../cluster", "../../model")
 	found := p.routesOfBlobServer(served.words("blobserver", "blobstore", "gateway"))
-	for _, route := range served.routes() {
-		if !strings.Contains(route, "/"+unknown) {
-			found = append(found, route)
-			continue
-		}
-		for _, word := range served.words(strings.Fields(route)[0]) {
-			guess := strings.Replace(route, unknown, word, 1)
-			if status, _ := p.send("operator", p.request(guess)); status != http.StatusNotFound {
-				found = append(found, guess)
-			}
-		}
-	}
+	found = append(found, served.routes()...)
 	listed := slices.AppendSeq(slices.Clone(withoutRoles), maps.Keys(admitted))
 	require.ElementsMatch(t, listed, slices.Compact(slices.Sorted(slices.Values(found))), "list A is in this test, and list B in the source")
 

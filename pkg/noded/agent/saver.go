@@ -2,6 +2,7 @@ package agent
 
 import (
 	"context"
+	"time"
 
 	clientv3 "go.etcd.io/etcd/client/v3"
 
@@ -30,8 +31,8 @@ func helperOf(env *Env, store *clientv3.Client) func(context.Context, transfer.R
 		if err != nil {
 			return transfer.Reply{}, err
 		}
-		nodes := nodeapi.DirectAs(env.Root.Access(local.OperatorFile))
-		conn, err := nodes.Upgrade(ctx, self, "/v1/groups/"+project.ProxyGroup+"/"+project.TransferVerb, transfer.Protocol)
+		nodes := nodeapi.HTTP{Access: env.Root.Access(local.OperatorFile)}
+		conn, err := nodeapi.Transfer.Open(ctx, nodes, self, time.Minute, nodeapi.Group{Name: project.ProxyGroup})
 		if err != nil {
 			return transfer.Reply{}, err
 		}

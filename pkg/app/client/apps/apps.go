@@ -18,6 +18,7 @@ import (
 	"github.com/corebox-os/corebox/pkg/app/client/appstatus"
 	"github.com/corebox-os/corebox/pkg/app/client/catalog"
 	"github.com/corebox-os/corebox/pkg/app/client/facts"
+	"github.com/corebox-os/corebox/pkg/app/client/nodeapi"
 	"github.com/corebox-os/corebox/pkg/app/client/plan"
 	"github.com/corebox-os/corebox/pkg/app/client/run"
 	"github.com/corebox-os/corebox/pkg/app/rollout"
@@ -30,7 +31,7 @@ import (
 type Client struct {
 	Store  *clientv3.Client
 	Access local.Access
-	Nodes  Transport
+	Nodes  nodeapi.Transport
 	// Context is the name of the context that Access comes from, if any. A project may insist on one.
 	Context string
 	Applets []string // the applets of a node's image, against which configs are checked

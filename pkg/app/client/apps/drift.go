@@ -2,7 +2,6 @@ package apps
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"slices"
 
@@ -90,10 +89,8 @@ func (c *Client) Drift(ctx context.Context, groups ...string) (r DriftReport, er
 		return DriftReport{Unknown: []string{"drift is not shown, because only an operator or the group's deployer can ask the nodes"}}, nil
 	}
 	var unknown plan.NodeSentences
-	for _, response := range nodeapi.Drift(ctx, c.Nodes, groups, r.nodes) {
-		if errors.Is(response.Err, errors.ErrUnsupported) {
-			unknown.Addf(response.Node, "drift is not known, because that needs release 0.9.0")
-		} else if response.Err != nil {
+	for _, response := range nodeapi.Drift.Ask(ctx, c.Nodes, r.nodes, nodeapi.SurveyTimeout, nodeapi.DriftQuery{Groups: groups}) {
+		if response.Err != nil {
 			unknown.Addf(response.Node, "cannot ask for drift: %v", response.Err)
 		}
 		for _, d := range response.Values {
@@ -116,7 +113,7 @@ func (c *Client) mayAskNodes() bool {
 func (c *Client) RepairDrift(ctx context.Context, group string, r DriftReport) error {
 	nodes := slices.DeleteFunc(slices.Clone(r.nodes), func(n registry.Node) bool { return !r.needsTurn(n.Name, group) })
 	var failures plan.NodeSentences
-	for _, response := range nodeapi.Reapply(ctx, c.Nodes, group, nodes) {
+	for _, response := range nodeapi.Reapply.Ask(ctx, c.Nodes, nodes, nodeapi.SurveyTimeout, nodeapi.Group{Name: group}) {
 		if response.Err != nil {
 			failures.Addf(response.Node, "%v", response.Err)
 		}

@@ -25,11 +25,8 @@ type NodeLogins struct {
 	Err error
 }
 
-// The errors of NodeLogins that are no failure of the request.
-var (
-	ErrNodeDown   = errors.New("it is down")
-	ErrOldRelease = errors.New("its release is older than 0.9.0")
-)
+// ErrNodeDown is the error of NodeLogins that is no failure of the request.
+var ErrNodeDown = errors.New("it is down")
 
 // Logins asks the nodes that are up. Each also says which of some keys it cannot do without.
 func (c *Client) Logins(ctx context.Context, entries []registry.Entry, keys ...string) (all []NodeLogins) {
@@ -41,11 +38,8 @@ func (c *Client) Logins(ctx context.Context, entries []registry.Entry, keys ...s
 			nodes = append(nodes, e.Node)
 		}
 	}
-	for _, response := range nodeapi.Logins(ctx, c.Nodes, nodes, keys...) {
+	for _, response := range nodeapi.Logins.Ask(ctx, c.Nodes, nodes, nodeapi.SurveyTimeout, nodeapi.LoginQuery{Revoke: keys}) {
 		one := NodeLogins{Node: response.Node, Err: response.Err}
-		if errors.Is(one.Err, errors.ErrUnsupported) {
-			one.Err = ErrOldRelease
-		}
 		if len(response.Values) > 0 {
 			one.Logins = response.Values[0]
 		}

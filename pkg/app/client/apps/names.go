@@ -3,7 +3,6 @@ package apps
 import (
 	"github.com/corebox-os/corebox/pkg/app/client/appstatus"
 	"github.com/corebox-os/corebox/pkg/app/client/catalog"
-	"github.com/corebox-os/corebox/pkg/app/client/nodeapi"
 	"github.com/corebox-os/corebox/pkg/app/client/plan"
 	"github.com/corebox-os/corebox/pkg/model/advice"
 	"github.com/corebox-os/corebox/pkg/model/project"
@@ -79,14 +78,6 @@ const (
 	Brief  = appstatus.Brief  // what the containers do now
 	Sized  = appstatus.Sized  // the data
 	Full   = appstatus.Full   // CPU, memory, backups and tags
-)
-
-// The way to the nodes.
-type (
-	// A Transport reaches the noded of a node.
-	Transport = nodeapi.Transport
-	// A Request is what a Transport sends.
-	Request = nodeapi.Request
 )
 
 // MaxReplicas is the most containers that a service may have on one node.

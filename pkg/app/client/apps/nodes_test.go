@@ -1,6 +1,7 @@
 package apps
 
 import (
+	"cmp"
 	"context"
 	"crypto/sha256"
 	"encoding/json"
@@ -16,10 +17,12 @@ import (
 	"time"
 
 	"github.com/corebox-os/corebox/pkg/app/backup/transfer"
+	"github.com/corebox-os/corebox/pkg/app/client/nodeapi"
 	"github.com/corebox-os/corebox/pkg/app/node/follower"
 	"github.com/corebox-os/corebox/pkg/app/store/keys"
 	"github.com/corebox-os/corebox/pkg/app/store/records"
 	"github.com/corebox-os/corebox/pkg/cluster/registry"
+	"github.com/corebox-os/corebox/pkg/model/errcode"
 	"github.com/corebox-os/corebox/pkg/model/project"
 	"github.com/corebox-os/corebox/pkg/testbed/projecttest"
 )
@@ -320,7 +323,8 @@ func (n *node) vitals(c container) project.Vitals {
 }
 
 // Call is that of Transport.
-func (c *cluster) Call(ctx context.Context, target registry.Node, r Request, each func(json.RawMessage)) error {
+func (c *cluster) Call(ctx context.Context, target registry.Node, r nodeapi.Request, send func(json.RawMessage) error) (unread error) {
+	each := func(value json.RawMessage) { unread = cmp.Or(unread, send(value)) }
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	n := c.nodes[target.Name]
@@ -338,7 +342,7 @@ func (c *cluster) Call(ctx context.Context, target registry.Node, r Request, eac
 	switch path.Base(address.Path) {
 	case "foresee":
 		var o project.Outline
-		err = errors.Join(json.Unmarshal(r.Body, &o), n.readDebts(ctx))
+		err = errors.Join(json.NewDecoder(r.Body).Decode(&o), n.readDebts(ctx))
 		for _, line := range n.foresee(group, o) {
 			each(encode(line))
 		}
@@ -366,16 +370,16 @@ func (c *cluster) Call(ctx context.Context, target registry.Node, r Request, eac
 		n.effects++
 		each(json.RawMessage(`{"state": "restarting"}`))
 	default:
-		return errors.ErrUnsupported
+		return errcode.NotFound
 	}
-	return err
+	return cmp.Or(err, unread)
 }
 
 // Upgrade is that of Transport.
-func (c *cluster) Upgrade(ctx context.Context, target registry.Node, route, _ string) (io.ReadWriteCloser, error) {
+func (c *cluster) Upgrade(ctx context.Context, target registry.Node, r nodeapi.Request) (io.ReadWriteCloser, error) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	s := &session{node: c.nodes[target.Name], group: path.Base(path.Dir(route))}
+	s := &session{node: c.nodes[target.Name], group: path.Base(path.Dir(r.Path))}
 	if s.node == nil || s.isDown {
 		return nil, errors.New("no route to host")
 	}

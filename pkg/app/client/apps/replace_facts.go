@@ -2,7 +2,6 @@ package apps
 
 import (
 	"context"
-	"encoding/json"
 	"fmt"
 	"maps"
 	"slices"
@@ -151,21 +150,19 @@ func (c *Client) readByHand(ctx context.Context, groups []succession.Group, n *s
 	if len(n.Containers) == 0 || len(query.Networks) == 0 {
 		return nil
 	}
-	body, _ := json.Marshal(project.Outline{Members: &query}) // it has only strings
-	response := nodeapi.Foresee(ctx, c.Nodes, groups[0].Name, []registry.Node{n.Node}, map[string][]byte{n.Name: body})[0]
-	for _, line := range response.Values {
+	request := nodeapi.GroupWith[project.Outline]{Name: groups[0].Name, Body: project.Outline{Members: &query}}
+	lines, err := nodeapi.Foresee.AskOne(ctx, c.Nodes, n.Node, nodeapi.ForeseeTimeout, request)
+	for _, line := range lines {
 		if line.Member != nil && line.Member.IsByHand {
 			n.ByHand = append(n.ByHand, *line.Member)
 		}
 	}
-	return response.Err
+	return err
 }
 
 // readStored asks again for each application on the old node, because only then does the node tell the kinds of data.
 func (c *Client) readStored(ctx context.Context, f *succession.Facts) error {
-	const timeout = 5 * time.Minute
-	request := Request{Path: fmt.Sprint("/v1/data?timeout=", timeout), Timeout: timeout}
-	err := nodeapi.Each(ctx, c.Nodes, f.Old.Node, request, func(d project.Stored) {
+	err := nodeapi.AllData.Each(ctx, c.Nodes, f.Old.Node, 5*time.Minute, nodeapi.None{}, func(d project.Stored) {
 		if len(f.Group(d.Group).On(f.Old.Name)) == 0 {
 			f.Old.Stored = append(f.Old.Stored, d)
 		}

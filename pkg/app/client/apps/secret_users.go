@@ -2,7 +2,6 @@ package apps
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"maps"
 	"slices"
@@ -51,8 +50,8 @@ func (c *Client) unitsUsing(ctx context.Context, cluster *catalog.Catalog, secre
 	if err != nil {
 		return nil, err
 	}
-	for _, response := range nodeapi.SecretUsers(ctx, c.Nodes, live, secret) {
-		if response.Err != nil && !errors.Is(response.Err, errors.ErrUnsupported) {
+	for _, response := range nodeapi.SecretUsers.Ask(ctx, c.Nodes, live, nodeapi.SurveyTimeout, nodeapi.SecretQuery{Secret: secret}) {
+		if response.Err != nil {
 			return nil, fmt.Errorf("cannot tell whether a unit on %s needs the secret: %w; --force goes on without that", response.Node, response.Err)
 		}
 		for _, user := range response.Values {

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"time"
 
+	"github.com/corebox-os/corebox/pkg/app/client/nodeapi"
 	"github.com/corebox-os/corebox/pkg/app/store/judge"
 	"github.com/corebox-os/corebox/pkg/model/project"
 )
@@ -22,7 +23,7 @@ func (r *Reader) Follow(ctx context.Context, name string, replacesData bool, say
 		all, _, _ := r.readStore(ctx, name) // the caller follows the rollout, and reports its failures
 		for _, f := range all {
 			services = len(f.Goal().Services)
-			for node, vitals := range completeOnes(&f, "vitals", ask[project.Vitals](ctx, r.Nodes, f.Name, f.liveNodes(), "vitals", "")) {
+			for node, vitals := range completeOnes(&f, "vitals", nodeapi.Vitals.Ask(ctx, r.Nodes, f.liveNodes(), nodeTimeout, nodeapi.VitalsQuery{Group: f.Name})) {
 				for _, v := range vitals {
 					subject, progress := node+"/"+v.Service, describeProgress(v)
 					isNews := said[subject] != progress

@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"context"
 	"errors"
-	"fmt"
 	"maps"
 	"slices"
 	"sync"
@@ -39,10 +38,10 @@ func (r *Reader) newSurvey(ctx context.Context, snapshot clientv3.KV, all []fact
 		Reader: r, slots: make(chan struct{}, parallel),
 		catalog: sync.OnceValues(func() (*catalog.Catalog, error) { return catalog.OpenAt(ctx, snapshot, r.Store, r.Access) }),
 		allVitals: sync.OnceValue(func() map[string]nodeapi.Response[project.GroupVitals] {
-			return askAboutAll[project.GroupVitals](ctx, r, all, "vitals")
+			return askAboutAll(ctx, r, all, nodeapi.AllVitals)
 		}),
 		allData: sync.OnceValue(func() map[string]nodeapi.Response[project.Stored] {
-			return askAboutAll[project.Stored](ctx, r, all, "data/detailed")
+			return askAboutAll(ctx, r, all, nodeapi.AllDataInDetail)
 		}),
 	}
 }
@@ -154,7 +153,7 @@ func (s survey) movedTags(ctx context.Context, f *facts, c *catalog.Catalog) []f
 }
 
 // askAboutAll sends each node one request, if one for each application would have to wait for a slot.
-func askAboutAll[T project.GroupVitals | project.Stored](ctx context.Context, r *Reader, all []facts, route string) map[string]nodeapi.Response[T] {
+func askAboutAll[T project.GroupVitals | project.Stored](ctx context.Context, r *Reader, all []facts, route nodeapi.Route[nodeapi.None, T]) map[string]nodeapi.Response[T] {
 	if len(all) <= parallel || r.Depth == Full || !r.isOperator() {
 		return nil
 	}
@@ -164,9 +163,8 @@ func askAboutAll[T project.GroupVitals | project.Stored](ctx context.Context, r 
 			nodes[n.Name] = n
 		}
 	}
-	request := nodeapi.Request{Path: fmt.Sprintf("/v1/%s?timeout=%v", route, nodeTimeout), Timeout: nodeTimeout}
 	responses := map[string]nodeapi.Response[T]{}
-	for _, response := range nodeapi.Ask[T](ctx, r.Nodes, slices.Collect(maps.Values(nodes)), func(string) nodeapi.Request { return request }) {
+	for _, response := range route.Ask(ctx, r.Nodes, slices.Collect(maps.Values(nodes)), nodeTimeout, nodeapi.None{}) {
 		responses[response.Node] = response
 	}
 	return responses
@@ -182,12 +180,9 @@ func (s survey) askVitals(ctx context.Context, f *facts) {
 			unasked = append(unasked, n)
 		}
 	}
-	query := ""
-	if s.Depth == Full {
-		query = "&usage"
-	}
+	query := nodeapi.VitalsQuery{Group: f.Name, Usage: s.Depth == Full}
 	defer s.takeSlot()()
-	responses = append(responses, ask[project.Vitals](ctx, s.Nodes, f.Name, unasked, "vitals", query)...)
+	responses = append(responses, nodeapi.Vitals.Ask(ctx, s.Nodes, unasked, nodeTimeout, query)...)
 	f.Vitals = completeOnes(f, "vitals", responses)
 }
 
@@ -230,13 +225,12 @@ func (s survey) dataOf(ctx context.Context, f *facts) (responses []nodeapi.Respo
 		responses = append(responses, response)
 	}
 	defer s.takeSlot()()
-	return append(responses, ask[project.Stored](ctx, s.Nodes, f.Name, unasked, "data", "")...)
+	return append(responses, nodeapi.Data.Ask(ctx, s.Nodes, unasked, nodeTimeout, nodeapi.Group{Name: f.Name})...)
 }
 
 // StoredOn returns the data that an application has on one node.
 func (r *Reader) StoredOn(ctx context.Context, name string, node registry.Node) ([]project.Stored, error) {
-	response := ask[project.Stored](ctx, r.Nodes, name, []registry.Node{node}, "data", "")[0]
-	return response.Values, response.Err
+	return nodeapi.Data.AskOne(ctx, r.Nodes, node, nodeTimeout, nodeapi.Group{Name: name})
 }
 
 // liveNodes returns the application's nodes that are up.
@@ -247,11 +241,6 @@ func (f *facts) liveNodes() (nodes []registry.Node) {
 		}
 	}
 	return nodes
-}
-
-func ask[T project.Vitals | project.Stored](ctx context.Context, t nodeapi.Transport, group string, nodes []registry.Node, route, query string) []nodeapi.Response[T] {
-	request := nodeapi.Request{Path: fmt.Sprintf("/v1/groups/%s/%s?timeout=%v%s", group, route, nodeTimeout, query), Timeout: nodeTimeout}
-	return nodeapi.Ask[T](ctx, t, nodes, func(string) nodeapi.Request { return request })
 }
 
 // completeOnes returns the values of the complete responses by node, and adds a warning for each other one.
@@ -274,9 +263,8 @@ func (s survey) askProxies(ctx context.Context, f *facts) {
 	for _, name := range slices.Sorted(maps.Keys(f.Proxy.Certificates)) {
 		proxies = append(proxies, f.nodes[name])
 	}
-	request := nodeapi.Request{Path: fmt.Sprintf("/v1/groups/%s/visits?timeout=%v", f.Name, s.Visits), Timeout: s.Visits + storeTimeout}
 	f.Visits = map[string][]project.FreshVisit{}
-	for _, response := range nodeapi.Ask[project.FreshVisit](ctx, s.Nodes, proxies, func(string) nodeapi.Request { return request }) {
+	for _, response := range nodeapi.Visits.Ask(ctx, s.Nodes, proxies, s.Visits, nodeapi.Group{Name: f.Name}) {
 		f.Visits[response.Node] = response.Values
 		if response.Err != nil {
 			f.warnings = append(f.warnings, f.cannotLook("cannot have the proxy on %s request its sites: %v", response.Node, response.Err))

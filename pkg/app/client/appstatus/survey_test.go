@@ -27,17 +27,16 @@ func TestAResponseAboutAllGroupsThatEndsEarlyCountsOnlyForThoseThatItHas(t *test
 // An echo is a node whose only data has the name of the request.
 type echo struct{ nodeapi.Transport }
 
-func (echo) Call(_ context.Context, _ registry.Node, r nodeapi.Request, each func(json.RawMessage)) error {
+func (echo) Call(_ context.Context, _ registry.Node, r nodeapi.Request, each func(json.RawMessage) error) error {
 	text, err := json.Marshal(project.Stored{Name: r.Path})
-	each(text)
-	return err
+	return errors.Join(err, each(text))
 }
 
 func TestANodeIsAskedForOneGroupsDataOnlyIfItHasNotToldAboutAll(t *testing.T) {
 	shop, blog := project.Stored{Group: "shop", Name: "orders"}, project.Stored{Group: "blog", Name: "posts"}
 	all := map[string]nodeapi.Response[project.Stored]{
 		"new": {Node: "new", Values: []project.Stored{blog, shop}},
-		"old": {Node: "old", Err: errors.ErrUnsupported},
+		"old": {Node: "old", Err: errors.New("no complete response")},
 	}
 	s := survey{Reader: &Reader{Nodes: echo{}}, slots: make(chan struct{}, 1), allData: func() map[string]nodeapi.Response[project.Stored] { return all }}
 	f := &facts{nodes: map[string]registry.Node{"new": {Name: "new"}, "old": {Name: "old"}}}

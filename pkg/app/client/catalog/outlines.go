@@ -2,7 +2,6 @@ package catalog
 
 import (
 	"context"
-	"encoding/json"
 	"fmt"
 	"maps"
 	"slices"
@@ -17,7 +16,7 @@ import (
 // An Outline asks one node what a draft would run into there.
 type Outline struct {
 	Node    registry.Node
-	Request []byte // for noded's route /v1/groups/NAME/foresee; nil if the node is down
+	Request *project.Outline // nil if the node is down
 }
 
 // Outlines returns an outline for each node that would run or lose services of a Compose project.
@@ -63,12 +62,12 @@ func (c *Catalog) Outlines(ctx context.Context, d Draft) (outlines []Outline, er
 	}
 	returning := c.returning(ctx, d)
 	for _, name := range slices.Sorted(maps.Keys(byNode)) {
-		var request []byte
+		var request *project.Outline
 		if _, online := c.Live[name]; online {
 			o := byNode[name]
 			o.Consents, o.Steps, o.Document, o.Returning, o.Postgres = d.Consents, true, d.Digest, returning, d.Postgres
 			o.Redis = redis
-			request, _ = json.Marshal(o) // it was JSON before
+			request = &o
 		}
 		outlines = append(outlines, Outline{c.Nodes[name], request})
 	}

@@ -2,7 +2,6 @@ package facts
 
 import (
 	"context"
-	"errors"
 	"maps"
 	"slices"
 	"strings"
@@ -55,8 +54,8 @@ func (r *Reader) previewConfig(ctx context.Context, c *Change) error {
 }
 
 func describeFailure(err error) string {
-	if err == nil || errors.Is(err, errors.ErrUnsupported) {
-		return "its release is too old"
+	if err == nil {
+		return "its response is empty"
 	}
 	return err.Error()
 }

@@ -2,7 +2,6 @@ package facts
 
 import (
 	"context"
-	"encoding/json"
 	"slices"
 
 	"github.com/corebox-os/corebox/pkg/app/client/appstatus"
@@ -17,12 +16,11 @@ import (
 // asks for their plans. The result sets the facts, and must be called AFTER that.
 func (r *Reader) askForNeighbours(ctx context.Context, c *Change) (wait func()) {
 	query, names := c.MemberQuery()
-	body, _ := json.Marshal(project.Outline{Members: &query}) // it has only strings
 	var nodes []registry.Node
-	bodies := map[string][]byte{}
+	bodies := map[string]project.Outline{}
 	for _, name := range names {
 		if _, isUp := r.Catalog.Live[name]; isUp && len(query.Networks) > 0 {
-			nodes, bodies[name] = append(nodes, r.Catalog.Nodes[name]), body
+			nodes, bodies[name] = append(nodes, r.Catalog.Nodes[name]), project.Outline{Members: &query}
 		}
 	}
 	responses := make(chan []view.Foresight, 1)

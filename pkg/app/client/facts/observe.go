@@ -207,14 +207,14 @@ func (r *Reader) askNodes(ctx context.Context, c *Change) error {
 	}
 	var nodes []registry.Node
 	var unasked []string
-	bodies := map[string][]byte{}
+	bodies := map[string]project.Outline{}
 	for _, o := range outlines {
 		if o.Request == nil {
 			unasked = append(unasked, o.Node.Name)
 			continue
 		}
 		nodes = append(nodes, o.Node)
-		bodies[o.Node.Name] = o.Request
+		bodies[o.Node.Name] = *o.Request
 	}
 	if len(unasked) > 0 {
 		r.warnf("%s: down, so it is not known what would fail there, or which written files a service would leave behind", strings.Join(unasked, ", "))

@@ -20,7 +20,7 @@ type withWeb struct {
 	paths  []string
 }
 
-func (n *withWeb) Call(_ context.Context, _ registry.Node, r Request, each func(json.RawMessage)) error {
+func (n *withWeb) Call(_ context.Context, _ registry.Node, r Request, each func(json.RawMessage) error) error {
 	address, err := url.Parse(r.Path)
 	if err != nil {
 		return err
@@ -30,11 +30,9 @@ func (n *withWeb) Call(_ context.Context, _ registry.Node, r Request, each func(
 	case n.isDown:
 		return errors.New("no route to host")
 	case address.Query().Get("name") == "web":
-		each(json.RawMessage(`{"state": "would restart", "names": ["web"]}`))
-	default:
-		each(json.RawMessage(`{"state": "absent"}`))
+		return each(json.RawMessage(`{"state": "would restart", "names": ["web"]}`))
 	}
-	return nil
+	return each(json.RawMessage(`{"state": "absent"}`))
 }
 
 func TestADryRunOfARestartChecksItsInput(t *testing.T) {

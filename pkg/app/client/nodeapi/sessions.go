@@ -4,10 +4,10 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"time"
 
 	"github.com/corebox-os/corebox/pkg/app/backup/transfer"
 	"github.com/corebox-os/corebox/pkg/app/client/catalog"
-	"github.com/corebox-os/corebox/pkg/model/project"
 )
 
 // Sessions opens the sessions of package transfer, in which a node copies, backs up and restores data.
@@ -27,11 +27,11 @@ var ErrNoConnection = errors.New("cannot connect")
 
 // Connect opens a session with a node.
 func (s Sessions) Connect(ctx context.Context, client *transfer.Client, group, node string) (*transfer.Session, error) {
-	route := project.TransferVerb
+	route := Transfer
 	if s.Catalog.IsDeployer() {
-		route = project.BackUpVerb
+		route = BackUp
 	}
-	conn, err := s.Transport.Upgrade(ctx, s.Catalog.Nodes[node], "/v1/groups/"+group+"/"+route, transfer.Protocol)
+	conn, err := route.Open(ctx, s.Transport, s.Catalog.Nodes[node], time.Minute, Group{group})
 	if err != nil {
 		return nil, fmt.Errorf("%w to %s: %w", ErrNoConnection, node, err)
 	}

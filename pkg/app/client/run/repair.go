@@ -88,7 +88,7 @@ func (r Runner) repairOnce(ctx context.Context, name string, limit time.Duration
 		timeout = min(timeout, revertPatience)
 	}
 	runs, allAsked := map[string]bool{}, true
-	for _, response := range nodeapi.Repair(ctx, r.Status.Nodes, name, nodes, timeout) {
+	for _, response := range nodeapi.Repair.Ask(ctx, r.Status.Nodes, nodes, timeout, nodeapi.Group{Name: name}) {
 		if response.Err != nil { // the judge goes by what that node has told the store
 			allAsked = false
 			r.warnf("%s: cannot ask whether its services run: %v", response.Node, response.Err)
@@ -116,7 +116,7 @@ func (r Runner) repairOnce(ctx context.Context, name string, limit time.Duration
 // removeImages follows a deletion. A node on which no revision has succeeded gets no turn for that, and has kept its
 // images for the next attempt.
 func (r Runner) removeImages(ctx context.Context, name string) {
-	for _, response := range nodeapi.Repair(ctx, r.Status.Nodes, name, r.groups().FormerNodes(name), revertPatience) {
+	for _, response := range nodeapi.Repair.Ask(ctx, r.Status.Nodes, r.groups().FormerNodes(name), revertPatience, nodeapi.Group{Name: name}) {
 		if response.Err != nil {
 			r.warnf("%s: cannot remove the group's images: %v", response.Node, response.Err)
 		}

@@ -3,7 +3,6 @@ package run
 import (
 	"cmp"
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"slices"
@@ -242,14 +241,13 @@ func (r Runner) printLastOutput(ctx context.Context, s rollout.Status, node stri
 	if err != nil || isDown {
 		return ""
 	}
-	body, _ := json.Marshal(project.Outline{Output: true, Document: s.Target.Digest}) // no field can fail
-	for _, response := range nodeapi.Foresee(ctx, r.Status.Nodes, s.Name, []registry.Node{entry}, map[string][]byte{node: body}) {
-		for _, p := range response.Values { // the failure is reported without them too
-			for _, line := range slices.Compact(slices.Collect(strings.Lines(p.Output))) { // each restart may have said the same
-				r.sayf("  %s/%s | %s", node, p.Service, strings.TrimRight(line, "\r\n"))
-			}
-			advice = cmp.Or(advice, r.adviseOnOutput(ctx, s, p))
+	request := nodeapi.GroupWith[project.Outline]{Name: s.Name, Body: project.Outline{Output: true, Document: s.Target.Digest}}
+	outputs, _ := nodeapi.Foresee.AskOne(ctx, r.Status.Nodes, entry, nodeapi.ForeseeTimeout, request) // the failure is reported without them too
+	for _, p := range outputs {
+		for _, line := range slices.Compact(slices.Collect(strings.Lines(p.Output))) { // each restart may have said the same
+			r.sayf("  %s/%s | %s", node, p.Service, strings.TrimRight(line, "\r\n"))
 		}
+		advice = cmp.Or(advice, r.adviseOnOutput(ctx, s, p))
 	}
 	return advice
 }

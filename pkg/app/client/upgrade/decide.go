@@ -7,6 +7,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/corebox-os/corebox/pkg/app/client/nodeapi"
 	"github.com/corebox-os/corebox/pkg/cluster/registry"
 	"github.com/corebox-os/corebox/pkg/disk/esp"
 	"github.com/corebox-os/corebox/pkg/model/project"
@@ -15,13 +16,7 @@ import (
 )
 
 // facts are what a node says of itself.
-type facts struct {
-	Status      control.Status `json:"status"`
-	CommandLine string         `json:"commandLine"` // the kernel's
-	Publisher   bool           `json:"publisher"`   // it has a trusted root
-	SecureBoot  bool           `json:"secureBoot"`
-	TakesDeltas bool           `json:"takesDeltas"`
-}
+type facts nodeapi.UpgradeFacts
 
 // isTooOld goes by what a node can do, because owners number their own builds.
 // A node without a status gets the benefit of the doubt, because an upgrade may be what repairs the store.

@@ -80,7 +80,7 @@ func (m *meter) Write(p []byte) (int, error) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	m.done += int64(len(p))
-	m.line.Show(m.node, min(m.done, m.total), m.total) // the order is sent too
+	m.line.Show(m.node, m.done, m.total)
 	return len(p), nil
 }
 

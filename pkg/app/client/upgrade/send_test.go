@@ -10,7 +10,7 @@ import (
 	"github.com/creack/pty"
 	"github.com/stretchr/testify/require"
 
-	"github.com/corebox-os/corebox/pkg/app/client/fanout"
+	"github.com/corebox-os/corebox/pkg/app/client/nodeapi"
 	"github.com/corebox-os/corebox/pkg/base/progress"
 	"github.com/corebox-os/corebox/pkg/node/slotdir"
 	"github.com/corebox-os/corebox/pkg/update/bootdisk/disktest"
@@ -96,7 +96,7 @@ func TestTheWholeReleaseFollowsOnlyAFailedDelta(t *testing.T) {
 		{reports(old, badDelta, running("2")), "delta whole", "needs the whole release: .*it is corrupt.*runs 2\n<nil>"},
 		{reports(old, badDelta), "delta whole", "no further node was upgraded"},
 		{&scripted{states: []facts{old, running("2")}, refusal: refusalOfDelta(t, one)}, "delta whole", "runs 2\n<nil>"},
-		{&scripted{states: []facts{old}, refusal: fanout.Refusal("it is pinned")}, "delta", "it is pinned; no further"},
+		{&scripted{states: []facts{old}, refusal: nodeapi.Failure{Text: "it is pinned"}.Err()}, "delta", "it is pinned; no further"},
 		{reports(old, running("1")), "delta", "the update was cancelled"},
 		{reports(old, running("1", rejected)), "delta", "2 has failed"},
 	} {
@@ -128,5 +128,5 @@ func refusalOfDelta(t *testing.T, from slotdir.Slot) error {
 	require.NoError(t, os.WriteFile(dir+"/sent", b.data, 0o600))
 	_, err = release.Download(t.Context(), dir+"/sent", dir, release.DownloadOptions{Root: b.root, Version: "2"})
 	require.Error(t, err)
-	return fanout.Refusal(err.Error())
+	return nodeapi.Failure{Text: err.Error()}.Err()
 }

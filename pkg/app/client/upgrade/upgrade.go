@@ -12,11 +12,12 @@ import (
 	"strings"
 	"time"
 
-	"github.com/corebox-os/corebox/pkg/app/client/fanout"
+	"github.com/corebox-os/corebox/pkg/app/client/nodeapi"
 	"github.com/corebox-os/corebox/pkg/app/client/overview"
 	"github.com/corebox-os/corebox/pkg/base/progress"
 	"github.com/corebox-os/corebox/pkg/base/version"
 	"github.com/corebox-os/corebox/pkg/cluster/registry"
+	"github.com/corebox-os/corebox/pkg/model/errcode"
 	"github.com/corebox-os/corebox/pkg/node/slotdir"
 	"github.com/corebox-os/corebox/pkg/update/control"
 	"github.com/corebox-os/corebox/pkg/update/manifest"
@@ -52,12 +53,7 @@ type Node interface {
 	confirm(context.Context) error // tells the node that it is up to date, or it warns after two weeks
 }
 
-// An order goes with a bundle.
-type order struct {
-	Root  []byte `json:"root"` // the TUF root that verifies this bundle, and no other
-	Now   bool   `json:"now,omitempty"`
-	Retry bool   `json:"retry,omitempty"`
-}
+type order = nodeapi.UpgradeOrder
 
 // A turn is one node's part of the upgrade.
 type turn struct {
@@ -114,11 +110,11 @@ func (o Options) plan(ctx context.Context, nodes []Node) ([]turn, error) {
 	exempt := 0
 	for _, n := range nodes {
 		f, err := n.observe(ctx)
-		lacksRoute := errors.Is(err, fanout.ErrNotFound)
+		lacksRoute := errors.Is(err, errcode.NotFound)
 		if lacksRoute || err == nil && f.exemption() == "" && f.isTooOld(n.status()) {
 			return nil, fmt.Errorf("cannot upgrade %s, so nothing was changed: %w", n.name(), version.ErrTooOld)
 		}
-		if fanout.HasResponded(err) {
+		if nodeapi.HasResponded(err) {
 			return nil, fmt.Errorf("cannot upgrade %s, so nothing was changed: %w; correct that, or choose other nodes with --node", n.name(), err)
 		}
 		if err != nil {
@@ -194,7 +190,7 @@ func (o Options) watch(ctx context.Context, t turn) (outcome, error) {
 			result, text = judge(f.Status, t.target.Version)
 		case strings.Contains(err.Error(), control.ErrNotRunning.Error()): // as at each reboot
 			text = "waiting for updated.service to start"
-		case fanout.HasResponded(err):
+		case nodeapi.HasResponded(err):
 			text = "waiting: " + err.Error()
 		}
 		if f.Status.State == control.Trial { // which cannot be cancelled

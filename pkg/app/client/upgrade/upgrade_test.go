@@ -13,9 +13,10 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/corebox-os/corebox/pkg/app/client/fanout"
+	"github.com/corebox-os/corebox/pkg/app/client/nodeapi"
 	"github.com/corebox-os/corebox/pkg/app/client/overview"
 	"github.com/corebox-os/corebox/pkg/cluster/registry"
+	"github.com/corebox-os/corebox/pkg/model/errcode"
 	"github.com/corebox-os/corebox/pkg/node/slotdir"
 	"github.com/corebox-os/corebox/pkg/testbed/need"
 	"github.com/corebox-os/corebox/pkg/update/bootdisk/disktest"
@@ -190,7 +191,7 @@ func TestOneNodeHoldsUpTheOthers(t *testing.T) {
 func TestAnOldNodeGoesByWayOfThePreviousRelease(t *testing.T) {
 	of080 := &registry.Status{Version: "1", Compose: 7}
 	for release, old := range map[string]*scripted{
-		"0.5.0": {states: []facts{{}}, err: fanout.ErrNotFound},
+		"0.5.0": {states: []facts{{}}, err: errcode.NotFound},
 		"0.6.0": reports(running("1", func(f *facts) { f.TakesDeltas = false })),
 		"0.8.0": {states: []facts{running("1")}, stored: of080},
 	} {
@@ -214,13 +215,13 @@ func TestANodeThatHasBegun(t *testing.T) {
 
 func TestANodeThatRespondsWithAnError(t *testing.T) {
 	require.Contains(t, upgradeTo2(t, reports(facts{})), "no route; bring it back")
-	for _, err := range []error{fanout.Failure("invalid"), fanout.Refusal("invalid")} {
+	for _, err := range []error{nodeapi.Failure{Text: "invalid"}.Err(), nodeapi.Failure{Text: "invalid"}.Err()} {
 		require.Contains(t, upgradeTo2(t, &scripted{states: []facts{{}}, err: err}), "invalid; correct that")
 		later := &scripted{states: []facts{running("1", underWay(control.Waiting, "")), {}}, err: err}
 		require.Contains(t, upgradeTo2(t, later), "node: waiting: invalid")
 	}
 	rebooting := reports(running("1", underWay(control.Waiting, "")), facts{})
-	rebooting.err = fanout.Failure(control.ErrNotRunning.Error())
+	rebooting.err = nodeapi.Failure{Text: control.ErrNotRunning.Error()}.Err()
 	require.Contains(t, upgradeTo2(t, rebooting), "node: waiting for updated.service to start\n")
 }
 

@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"net"
 	"net/http"
-	"net/url"
 	"slices"
 	"strconv"
 	"strings"
@@ -15,47 +14,36 @@ import (
 	"github.com/moby/moby/api/types/container"
 	"github.com/moby/moby/client"
 
+	"github.com/corebox-os/corebox/pkg/app/client/nodeapi"
 	"github.com/corebox-os/corebox/pkg/app/node/workload"
 	"github.com/corebox-os/corebox/pkg/app/servicelog"
 	"github.com/corebox-os/corebox/pkg/base/portrange"
 	"github.com/corebox-os/corebox/pkg/cluster/boxconn"
+	"github.com/corebox-os/corebox/pkg/model/errcode"
 	"github.com/corebox-os/corebox/pkg/model/privateport"
 )
 
-// A summary describes a container, without its command and environment, where people put passwords.
-type summary struct {
-	ID      string    `json:"id"`
-	Name    string    `json:"name"`
-	Image   string    `json:"image"`
-	State   string    `json:"state"`
-	Status  string    `json:"status"`
-	Created time.Time `json:"created"`
-	Ports   []string  `json:"ports"` // the published ports, as docker ps shows them
-}
-
-func (s Server) containers(ctx context.Context, values url.Values, out *response[summary]) error {
+func (s Server) containers(ctx context.Context, q nodeapi.ContainerQuery) (containers []nodeapi.Container, err error) {
 	if !boxconn.InUse(s.Root) {
-		return nil
+		return nil, nil
 	}
 	boxd, err := boxconn.Client(s.Root)
 	if err != nil {
-		return err
+		return nil, err
 	}
 	defer func() { _ = boxd.Close() }() // idle connections
-	list, err := boxd.ContainerList(ctx, client.ContainerListOptions{All: values.Get("all") == "true"})
+	list, err := boxd.ContainerList(ctx, client.ContainerListOptions{All: q.All})
 	if err != nil {
-		return fmt.Errorf("cannot list the containers: %w", err)
+		return nil, fmt.Errorf("cannot list the containers: %w", err)
 	}
 	for _, c := range list.Items {
-		if err := out.send(summarize(c)); err != nil {
-			return err
-		}
+		containers = append(containers, summarize(c))
 	}
-	return nil
+	return containers, nil
 }
 
-func summarize(c container.Summary) summary {
-	s := summary{ID: c.ID, Image: c.Image, State: string(c.State), Status: c.Status, Created: time.Unix(c.Created, 0).UTC(), Ports: []string{}}
+func summarize(c container.Summary) nodeapi.Container {
+	s := nodeapi.Container{ID: c.ID, Image: c.Image, State: string(c.State), Status: c.Status, Created: time.Unix(c.Created, 0).UTC(), Ports: []string{}}
 	if len(c.Names) > 0 {
 		s.Name = strings.TrimPrefix(c.Names[0], "/")
 	}
@@ -80,7 +68,7 @@ func summarize(c container.Summary) summary {
 
 // openContainerLog fails with the status 404 if the node has no container of that name.
 func (s Server) openContainerLog(ctx context.Context, q query) (logSource, error) {
-	missing := statusError{http.StatusNotFound, fmt.Errorf("no container is named %q", q.container)}
+	missing := statusError{http.StatusNotFound, errcode.NotFound.Mark(fmt.Errorf("no container is named %q", q.container))}
 	names, err := workload.Node{Root: s.Root}.Containers(ctx, q.container)
 	switch {
 	case err != nil:

@@ -17,12 +17,15 @@ import (
 	"time"
 
 	"github.com/sirupsen/logrus"
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
+	"github.com/corebox-os/corebox/pkg/app/client/nodeapi"
 	"github.com/corebox-os/corebox/pkg/app/servicelog"
 	"github.com/corebox-os/corebox/pkg/cluster/caller/callertest"
 	"github.com/corebox-os/corebox/pkg/cluster/local"
 	"github.com/corebox-os/corebox/pkg/cluster/registry"
+	"github.com/corebox-os/corebox/pkg/model/errcode"
 	"github.com/corebox-os/corebox/pkg/model/layout"
 	"github.com/corebox-os/corebox/pkg/testbed/need"
 )
@@ -85,10 +88,48 @@ func (f *fixture) get(as *tls.Certificate, path string) string {
 	return fmt.Sprint(response.StatusCode, " ", string(body))
 }
 
+// statusAs returns the status of a request that lacks the timeout, so that no handler runs.
+func (f *fixture) statusAs(as *tls.Certificate, route string) int {
+	method, path, _ := strings.Cut(route, " ")
+	request, err := http.NewRequestWithContext(f.t.Context(), method, f.url+path, nil)
+	require.NoError(f.t, err)
+	client := http.Client{Transport: &http.Transport{TLSClientConfig: f.ClientTLS(as), DisableKeepAlives: true}}
+	response, err := client.Do(request)
+	require.NoError(f.t, err)
+	require.NoError(f.t, response.Body.Close())
+	return response.StatusCode
+}
+
+// checkDeployer tries routes as a deployer of some groups, and as other roles with the same groups.
+func (f *fixture) checkDeployer(groups string, isAdmitted map[string]bool) {
+	for route, want := range isAdmitted {
+		assert.Equal(f.t, want, f.statusAs(f.IssueForGroups(layout.Deployer, groups), route) != http.StatusForbidden, route)
+		for _, other := range []*tls.Certificate{f.IssueForGroups(layout.Reader, groups), f.IssueForGroups(layout.Node, groups), {}} {
+			assert.Equal(f.t, http.StatusForbidden, f.statusAs(other, route), route)
+		}
+	}
+}
+
 func (f *fixture) operator() *tls.Certificate { return f.Issue("alice", "alice", layout.Operator) }
 
 func message(second int, text string) string {
 	return fmt.Sprintf(`{"__REALTIME_TIMESTAMP":"%d000000","SYSLOG_IDENTIFIER":"web","MESSAGE":%q}`+"\n", second, text)
+}
+
+func TestARefusalHasACode(t *testing.T) {
+	f := newFixture(t, "")
+	operator := f.operator()
+	codeOf := func(path string) errcode.Code {
+		response := f.open(operator, path)
+		require.NoError(t, response.Body.Close())
+		return errcode.Code(response.Header.Get(errcode.Header))
+	}
+	require.Equal(t, errcode.NotFound, codeOf("/v1/logs?container=web"))
+	require.Equal(t, errcode.NotFound, codeOf("/v1/unknown"))
+	require.Equal(t, errcode.Other, codeOf("/v1/logs?lines=many"))
+	f.trust.Store(&registry.Trust{CAs: f.Trust.CAs, Revoked: map[string]time.Time{"alice": {}}})
+	require.Equal(t, errcode.Revoked, codeOf("/v1/logs"))
+	require.Equal(t, errcode.Revoked, codeOf("/v1/unknown"))
 }
 
 func TestOnlyOperators(t *testing.T) {
@@ -114,7 +155,7 @@ func TestARevocationEndsAFollower(t *testing.T) {
 		t.Fatalf("got %q, %v", lines.Text(), lines.Err())
 	}
 	f.trust.Store(&registry.Trust{CAs: f.Trust.CAs, Revoked: map[string]time.Time{"alice": {}}})
-	if !lines.Scan() || lines.Text() != `{"error":"permission denied: the certificate of alice was revoked"}` || lines.Scan() {
+	if !lines.Scan() || lines.Text() != `{"error":"permission denied: the certificate of alice was revoked","code":"revoked"}` || lines.Scan() {
 		t.Errorf("got %q, %v", lines.Text(), lines.Err())
 	}
 	require.NoError(t, response.Body.Close())
@@ -164,13 +205,21 @@ func TestLogs(t *testing.T) {
 	}
 }
 
+func parseQuery(values url.Values) (query, error) {
+	parsed, err := nodeapi.Logs.Parse(&http.Request{URL: &url.URL{RawQuery: values.Encode()}})
+	if err != nil {
+		return query{}, err
+	}
+	return checkQuery(parsed.Request)
+}
+
 func TestQuery(t *testing.T) {
 	for text, want := range map[string]string{
 		"":                                "--lines=100]",
 		"unit=a&unit=b@1.service&lines=0": "--lines=0 --unit=a --unit=b@1.service]",
 		"follow=true":                     "--follow]",
 		"unit=--rotate":                   "not the name of a unit",
-		"unit=a&unit=":                    "not the name of a unit",
+		"unit=a&unit=":                    "invalid unit",
 		"lines=-1":                        "0 to 10000",
 		"lines=10001":                     "0 to 10000",
 		"lines=all":                       "invalid lines",

@@ -7,11 +7,10 @@ import (
 	"errors"
 	"io"
 	"math"
-	"net/url"
-	"strconv"
 	"strings"
 	"time"
 
+	"github.com/corebox-os/corebox/pkg/app/client/nodeapi"
 	"github.com/corebox-os/corebox/pkg/app/node/workload"
 	"github.com/corebox-os/corebox/pkg/app/servicelog"
 	"github.com/corebox-os/corebox/pkg/model/service"
@@ -24,12 +23,7 @@ const (
 	maxUnits     = 16
 )
 
-// An entry is one message of a log.
-type entry struct {
-	Time    time.Time `json:"time"`
-	Source  string    `json:"source"` // a program, or a container
-	Message string    `json:"message"`
-}
+type entry = nodeapi.LogEntry
 
 // A query selects entries of the journal or, if it names a container, of that container.
 type query struct {
@@ -43,31 +37,13 @@ type query struct {
 	follow    bool
 }
 
-func parseQuery(values url.Values) (q query, err error) {
-	q.lines = defaultLines
-	for key := range values {
-		value := values.Get(key)
-		switch key {
-		case "unit":
-			q.units = values[key]
-		case "container":
-			q.container = value
-		case "project":
-			q.project = value
-		case "service":
-			q.services = values[key]
-		case "lines":
-			q.lines, q.isLong, err = parseLines(values[key])
-		case "since":
-			q.since, err = time.Parse(time.RFC3339Nano, value)
-		case "follow":
-			q.follow, err = strconv.ParseBool(value)
-		default:
-			return q, invalid("unknown parameter %.40q", key)
-		}
-		if err != nil || value == "" {
-			return q, invalid("invalid %s %.80q", key, value)
-		}
+func checkQuery(request nodeapi.LogQuery) (query, error) {
+	q := query{
+		units: request.Units, container: request.Container, project: request.Project, services: request.Services,
+		lines: defaultLines, isLong: request.IsLong(), since: request.Since, follow: request.Follow,
+	}
+	for _, lines := range request.Lines { // the last counts
+		q.lines = min(lines, allLines)
 	}
 	for _, unit := range q.units {
 		if err := service.CheckUnit(unit); err != nil {
@@ -89,15 +65,8 @@ func parseQuery(values url.Values) (q query, err error) {
 	return q, nil
 }
 
-// parseLines takes a second value as the request for a long log. Release 0.8.0 would refuse
-// another parameter, and reads only the first value.
-func parseLines(values []string) (lines int, isLong bool, err error) {
-	lines, err = strconv.Atoi(values[len(values)-1])
-	return min(lines, allLines), len(values) > 1, err
-}
-
-func (s Server) logs(ctx context.Context, values url.Values, out *response[entry]) error {
-	q, err := parseQuery(values)
+func (s Server) logs(ctx context.Context, request nodeapi.LogQuery, out *response[entry]) error {
+	q, err := checkQuery(request)
 	if err != nil {
 		return err
 	}

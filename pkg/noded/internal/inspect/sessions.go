@@ -3,10 +3,7 @@ package inspect
 import (
 	"context"
 	"crypto/rand"
-	"crypto/x509"
 	"fmt"
-	"io"
-	"net"
 	"net/http"
 	"slices"
 	"strings"
@@ -16,36 +13,16 @@ import (
 	"github.com/moby/moby/client"
 	"github.com/sirupsen/logrus"
 
+	"github.com/corebox-os/corebox/pkg/app/client/nodeapi"
 	"github.com/corebox-os/corebox/pkg/app/console"
-	"github.com/corebox-os/corebox/pkg/base/bulk"
 	"github.com/corebox-os/corebox/pkg/base/clock"
 	"github.com/corebox-os/corebox/pkg/box/entrance"
 	"github.com/corebox-os/corebox/pkg/box/projectdir"
 	"github.com/corebox-os/corebox/pkg/cluster/boxconn"
-	"github.com/corebox-os/corebox/pkg/cluster/pki"
-	"github.com/corebox-os/corebox/pkg/cluster/registry"
 	"github.com/corebox-os/corebox/pkg/model/condition"
-	"github.com/corebox-os/corebox/pkg/model/layout"
+	"github.com/corebox-os/corebox/pkg/model/errcode"
 	"github.com/corebox-os/corebox/pkg/model/project"
 )
-
-// sessionsPath + GROUP/SERVICE/VERB upgrades the connection to package console's
-// protocol. The status 421 says that the service is not on this node.
-const sessionsPath = "/v1/sessions/"
-
-// maxSessions is apart from maxRequests, so that idle shells cannot keep deploys and logs out.
-const maxSessions = 16
-
-func isSession(r *http.Request) bool { return strings.HasPrefix(r.URL.Path, sessionsPath) }
-
-// roleForSession asks a deployer of the group for its grant, and everybody else for the role operator.
-func roleForSession(r *http.Request, chain []*x509.Certificate) layout.Role {
-	group, _, _ := strings.Cut(strings.TrimPrefix(r.URL.Path, sessionsPath), "/")
-	if len(chain) > 0 && pki.HasRole(chain[0], layout.Deployer) && slices.Contains(chain[0].Subject.OrganizationalUnit, group) {
-		return layout.Exec
-	}
-	return layout.Operator
-}
 
 // A session is one use of exec, run, cp or forward.
 type session struct {
@@ -57,67 +34,42 @@ type session struct {
 
 // A sessionVerb returns the container to use, or "" if this node has none, and starts the command there.
 type sessionVerb struct {
+	server Server
 	name   string
 	choose func(session, context.Context) (string, error)
 	start  func(session, context.Context, console.Request) (console.Process, error)
 }
 
-func (s Server) handleSessions(mux *http.ServeMux) {
-	verbs := []sessionVerb{
-		{"exec", session.running, session.exec},
-		{"run", session.newName, session.run},
-		{"cp", session.running, session.copy},
-		{"cp-stopped", session.noContainer, session.copy},
-		{"forward", session.running, session.forward},
-	}
-	for _, verb := range verbs {
-		serve := func(w http.ResponseWriter, r *http.Request) {
-			if status, err := s.serveSession(w, r, verb); err != nil {
-				http.Error(w, err.Error(), status)
-			}
-		}
-		route := "POST " + sessionsPath + "{group}/{service}/" + verb.name
-		mux.HandleFunc(route, serve)
-		mux.HandleFunc(route+"/v2", serve) // a client of release 0.8.0 uses it for a request with Env or Dir
-	}
-}
-
-// serveSession returns an error, with its HTTP status, only before the upgrade.
-func (s Server) serveSession(w http.ResponseWriter, r *http.Request, verb sessionVerb) (status int, err error) {
-	one := session{root: string(s.Root), group: r.PathValue("group"), service: r.PathValue("service")}
-	if err := registry.CheckName(one.group); err != nil {
-		return http.StatusBadRequest, err
-	}
-	if r.Header.Get("Upgrade") != console.Protocol {
-		return http.StatusUpgradeRequired, fmt.Errorf("this needs the protocol %s", console.Protocol)
-	}
+func (verb sessionVerb) serve(ctx context.Context, service nodeapi.Service, out *response[none]) error {
+	s, r := verb.server, out.request
+	one := session{root: string(s.Root), group: service.Group, service: service.Name}
 	l := projectdir.Local{Root: one.root, Group: one.group}
 	a, err := l.Assignment()
 	if err != nil {
-		return http.StatusInternalServerError, err
+		return statusError{http.StatusInternalServerError, err}
 	}
-	elsewhere := fmt.Errorf("%s/%s does not run here", one.group, one.service)
+	elsewhere := statusError{http.StatusMisdirectedRequest, errcode.Elsewhere.Mark(fmt.Errorf("%s/%s does not run here", one.group, one.service))}
 	if !slices.ContainsFunc(a.Services, func(s project.Assigned) bool { return s.Name == one.service }) {
-		return http.StatusMisdirectedRequest, elsewhere
+		return elsewhere
 	}
 	if err := entrance.CheckOpen(l); err != nil {
-		return http.StatusConflict, err
+		return statusError{http.StatusConflict, err}
 	}
 	one.boxd, err = boxconn.Client(s.Root)
 	if err != nil {
-		return http.StatusBadGateway, err
+		return err
 	}
 	defer func() { _ = one.boxd.Close() }() // idle connections
-	one.container, err = verb.choose(one, r.Context())
+	one.container, err = verb.choose(one, ctx)
 	if err != nil {
-		return http.StatusBadGateway, err
+		return err
 	}
 	if one.container == "" {
-		return http.StatusMisdirectedRequest, elsewhere
+		return elsewhere
 	}
-	conn, err := upgrade(w, console.Protocol)
+	conn, err := out.upgrade()
 	if err != nil {
-		return 0, nil // the client has left
+		return err
 	}
 
 	holder := r.TLS.PeerCertificates[0].Subject
@@ -125,7 +77,7 @@ func (s Server) serveSession(w http.ResponseWriter, r *http.Request, verb sessio
 		"user": holder.CommonName, "credentials": holder.SerialNumber, "from": r.RemoteAddr,
 		"verb": verb.name, "service": one.group + "/" + one.service, "container": one.container,
 	})
-	whileOpen, end := context.WithCancelCause(r.Context())
+	whileOpen, end := context.WithCancelCause(ctx)
 	defer end(nil)
 	go endWhenClosed(whileOpen, l, end)
 	result := console.Serve(whileOpen, conn, func(ctx context.Context, request console.Request) (console.Process, error) {
@@ -137,7 +89,7 @@ func (s Server) serveSession(w http.ResponseWriter, r *http.Request, verb sessio
 		outcome = logrus.Fields{"error": result.Error}
 	}
 	log.WithFields(outcome).Info("the command in a service has ended")
-	return 0, nil
+	return nil
 }
 
 // endWhenClosed ends a session when an upgrade begins. A closed entrance admits all that comes from the application's own
@@ -148,23 +100,6 @@ func endWhenClosed(ctx context.Context, l projectdir.Local, end context.CancelCa
 			end(err)
 		}
 	}
-}
-
-// upgrade drops the server's buffer, which is empty: a client sends nothing until it has the response.
-func upgrade(w http.ResponseWriter, protocol string) (net.Conn, error) {
-	var header strings.Builder
-	w.Header().Set("Connection", "Upgrade")
-	w.Header().Set("Upgrade", protocol)
-	_ = w.Header().Write(&header) // a Builder cannot fail
-	conn, _, err := http.NewResponseController(w).Hijack()
-	if err != nil {
-		return nil, err
-	}
-	_, err = io.WriteString(conn, "HTTP/1.1 101 Switching Protocols\r\n"+header.String()+"\r\n")
-	if err != nil {
-		_ = conn.Close() // it is broken
-	}
-	return bulk.JoinRecords(conn), err
 }
 
 // describe returns a request for the log, without the secrets and the variables that the node knows.

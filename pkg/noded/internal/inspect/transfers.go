@@ -2,36 +2,37 @@ package inspect
 
 import (
 	"context"
-	"net/http"
+	"encoding/json"
 	"os"
-	"path"
 
-	"github.com/corebox-os/corebox/pkg/app/backup/transfer"
+	"github.com/corebox-os/corebox/pkg/app/client/nodeapi"
 	"github.com/corebox-os/corebox/pkg/box/projectdir"
-	"github.com/corebox-os/corebox/pkg/cluster/registry"
+	"github.com/corebox-os/corebox/pkg/cluster/relay"
 	"github.com/corebox-os/corebox/pkg/node/helpercall"
 )
 
-// transfer upgrades the connection to package transfer's protocol, and hands it to a process that links Compose.
-// The end of the route is that process's verb.
-func (s Server) transfer(w http.ResponseWriter, r *http.Request) {
-	l := projectdir.Local{Root: string(s.Root), Group: r.PathValue("name")}
-	if err := registry.CheckName(l.Group); err != nil {
-		http.Error(w, err.Error(), http.StatusBadRequest)
-		return
+// transfer returns the handler that passes the connection to a verb of the process that links Compose.
+func (s Server) transfer(verb string) handler[nodeapi.Group, none] {
+	return func(ctx context.Context, g nodeapi.Group, out *response[none]) error {
+		conn, err := out.upgrade()
+		if err != nil {
+			return err
+		}
+		context.AfterFunc(ctx, func() { _ = conn.Close() }) // the client knows what it has had a reply to
+		if err := helpercall.ServeTransfer(projectdir.Local{Root: string(s.Root), Group: g.Name}, verb, conn, os.Stderr); err != nil {
+			s.Log.WithError(err).WithField("group", g.Name).Debug("a transfer has ended early")
+		}
+		return nil
 	}
-	if r.Header.Get("Upgrade") != transfer.Protocol {
-		http.Error(w, "this needs the protocol "+transfer.Protocol, http.StatusUpgradeRequired)
-		return
-	}
-	conn, err := upgrade(w, transfer.Protocol)
+}
+
+func (s Server) relay(ctx context.Context, _ none, out *response[none]) error {
+	status, _ := json.Marshal(s.Relay.Status()) // no field can fail
+	out.w.Header().Set(relay.StatusHeader, string(status))
+	conn, err := out.upgrade()
 	if err != nil {
-		return // the client has left
+		return err
 	}
-	ctx, cancel := context.WithCancel(r.Context())
-	defer cancel()
-	context.AfterFunc(ctx, func() { _ = conn.Close() }) // the client knows what it has had a reply to
-	if err := helpercall.ServeTransfer(l, path.Base(r.Pattern), conn, os.Stderr); err != nil {
-		s.Log.WithError(err).WithField("group", l.Group).Debug("a transfer has ended early")
-	}
+	s.Relay.Serve(ctx, conn, out.request.TLS.PeerCertificates[0])
+	return nil
 }

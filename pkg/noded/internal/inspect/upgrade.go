@@ -9,15 +9,14 @@ import (
 	"fmt"
 	"io"
 	"net/http"
-	"net/url"
 	"os"
 	"os/exec"
 	"path/filepath"
 	"slices"
 	"strings"
-	"sync"
 	"time"
 
+	"github.com/corebox-os/corebox/pkg/app/client/nodeapi"
 	"github.com/corebox-os/corebox/pkg/base/atomicfile"
 	"github.com/corebox-os/corebox/pkg/disk/esp"
 	"github.com/corebox-os/corebox/pkg/disk/kargs"
@@ -33,49 +32,21 @@ const (
 	maxOrder   = 64 << 10
 )
 
-// upgradeFacts are what `nodectl upgrade` decides by.
-type upgradeFacts struct {
-	Status      control.Status `json:"status"`
-	CommandLine string         `json:"commandLine"`
-	Publisher   bool           `json:"publisher"`
-	SecureBoot  bool           `json:"secureBoot"`
-	TakesDeltas bool           `json:"takesDeltas"` // always true; a client refuses a node without it, or sends it no delta
+func (s Server) confirmVersion(context.Context, none, *response[none]) error {
+	return atomicfile.Write(s.Root.Path(config.ConfirmedFile), nil, 0o644)
 }
 
-// An upgradeOrder is the first line of a request. The bundle follows it.
-type upgradeOrder struct {
-	Root  []byte `json:"root"`
-	Now   bool   `json:"now"`
-	Retry bool   `json:"retry"`
-}
-
-func (s Server) handleUpgrades(mux *http.ServeMux, stall time.Duration) {
-	var receiving sync.Mutex
-	report := stream(stall, func(ctx context.Context, _ url.Values, out *response[upgradeFacts]) error {
-		facts, err := s.upgradeFacts(ctx)
-		if err != nil {
-			return err
-		}
-		return out.send(facts)
-	})
-	mux.Handle("GET /v1/upgrade", report)
-	mux.Handle("POST /v1/upgrade/confirm", stream(stall, func(context.Context, url.Values, *response[upgradeFacts]) error {
-		return atomicfile.Write(s.Root.Path(config.ConfirmedFile), nil, 0o644)
-	}))
-	mux.HandleFunc("POST /v1/upgrade", func(w http.ResponseWriter, r *http.Request) {
-		if !receiving.TryLock() {
-			http.Error(w, "the node is receiving another upgrade", http.StatusConflict)
-			return
-		}
-		defer receiving.Unlock()
-		body := impatientReader{http.MaxBytesReader(w, r.Body, maxBundle), http.NewResponseController(w), stall}
-		if err := s.upgrade(r.Context(), bufio.NewReaderSize(body, maxOrder)); err != nil {
-			_, _ = io.Copy(io.Discard, body) // or the client would see only a broken connection
-			http.Error(w, err.Error(), http.StatusConflict)
-			return
-		}
-		report.ServeHTTP(w, r)
-	})
+func (s Server) receiveUpgrade(ctx context.Context, upload nodeapi.Payload[io.Reader], out *response[nodeapi.UpgradeFacts]) error {
+	if !s.receiving.TryLock() {
+		return statusError{http.StatusConflict, errors.New("the node is receiving another upgrade")}
+	}
+	defer s.receiving.Unlock()
+	body := impatientReader{http.MaxBytesReader(out.w, io.NopCloser(upload.Body), maxBundle), http.NewResponseController(out.w), s.stall}
+	if err := s.upgrade(ctx, bufio.NewReaderSize(body, maxOrder)); err != nil {
+		_, _ = io.Copy(io.Discard, body) // or the client would see only a broken connection
+		return statusError{http.StatusConflict, err}
+	}
+	return one(s.upgradeFacts)(ctx, none{}, out)
 }
 
 // An impatientReader keeps a workstation that has gone to sleep from blocking the next upgrade.
@@ -93,7 +64,7 @@ func (r impatientReader) Read(p []byte) (int, error) {
 
 func (s Server) updater() control.Client { return control.Client{Socket: s.Root.Path(control.Socket)} }
 
-func (s Server) upgradeFacts(ctx context.Context) (f upgradeFacts, err error) {
+func (s Server) upgradeFacts(ctx context.Context, _ none) (f nodeapi.UpgradeFacts, err error) {
 	settings, err := config.Load(string(s.Root))
 	if err != nil {
 		return f, fmt.Errorf("its update settings are invalid: %w", err)
@@ -116,14 +87,14 @@ func (s Server) upgradeFacts(ctx context.Context) (f upgradeFacts, err error) {
 
 // upgrade lets the updater trust the operator's root for one bundle, unless the node has a trust of its own.
 func (s Server) upgrade(ctx context.Context, body *bufio.Reader) error {
-	facts, err := s.upgradeFacts(ctx)
+	facts, err := s.upgradeFacts(ctx, none{})
 	if err != nil {
 		return err
 	}
 	if facts.Publisher || facts.SecureBoot {
 		return errors.New("the node has a publisher or Secure Boot, and takes no release from a workstation")
 	}
-	var order upgradeOrder
+	var order nodeapi.UpgradeOrder
 	line, err := body.ReadSlice('\n')
 	if err == nil {
 		err = json.Unmarshal(line, &order)
@@ -149,7 +120,7 @@ func (s Server) upgrade(ctx context.Context, body *bufio.Reader) error {
 	return nil
 }
 
-func (s Server) applyUpload(ctx context.Context, dir string, order upgradeOrder, bundle io.Reader) error {
+func (s Server) applyUpload(ctx context.Context, dir string, order nodeapi.UpgradeOrder, bundle io.Reader) error {
 	command := control.Command{Verb: "apply", Bundle: dir + "/bundle", Root: dir + "/root.json"}
 	if order.Now {
 		command.Reboot = "now"

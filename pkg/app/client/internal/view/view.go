@@ -56,19 +56,21 @@ func (c Cluster) StoredOn(ctx context.Context, name string, node registry.Node) 
 // A Foresight is one node's response to Foresee.
 type Foresight = nodeapi.Response[project.Problem]
 
-// Foresee returns each node's plan for its project.Outline in bodies.
-func (c Cluster) Foresee(ctx context.Context, group string, nodes []registry.Node, bodies map[string][]byte) []Foresight {
-	return nodeapi.Foresee(ctx, c.status.Nodes, group, nodes, bodies)
+// Foresee returns each node's plan for its outline.
+func (c Cluster) Foresee(ctx context.Context, group string, nodes []registry.Node, outlines map[string]project.Outline) []Foresight {
+	return nodeapi.Foresee.AskEach(ctx, c.status.Nodes, nodes, nodeapi.ForeseeTimeout, func(node string) nodeapi.GroupWith[project.Outline] {
+		return nodeapi.GroupWith[project.Outline]{Name: group, Body: outlines[node]}
+	})
 }
 
 // Preview returns what a config would do on each node. Without a text, that is the group's deletion.
 func (c Cluster) Preview(ctx context.Context, group string, nodes []registry.Node, text []byte) []nodeapi.Response[nodeplan.Preview] {
-	return nodeapi.Preview(ctx, c.status.Nodes, group, nodes, text)
+	return nodeapi.Preview.Ask(ctx, c.status.Nodes, nodes, nodeapi.SurveyTimeout, nodeapi.GroupWith[[]byte]{Name: group, Body: text})
 }
 
 // Logins returns who can log in to each node.
 func (c Cluster) Logins(ctx context.Context, nodes []registry.Node) []nodeapi.Response[nodeplan.Logins] {
-	return nodeapi.Logins(ctx, c.status.Nodes, nodes)
+	return nodeapi.Logins.Ask(ctx, c.status.Nodes, nodes, nodeapi.SurveyTimeout, nodeapi.LoginQuery{})
 }
 
 // Credentials returns the cluster's client certificates, for an operator.
