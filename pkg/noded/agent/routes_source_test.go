@@ -7,7 +7,6 @@ import (
 	"go/types"
 	"io/fs"
 	"path/filepath"
-	"regexp"
 	"slices"
 	"strconv"
 	"strings"
@@ -55,11 +54,12 @@ func (s source) nodes(pkg string) (all []ast.Node) {
 	return all
 }
 
-// routes returns "PACKAGE PATTERN" for each row of nodeapi's table, each pattern of a ServeMux, and for each path that a handler compares itself.
+// routes returns "PACKAGE PATTERN" for each row of a table, each pattern of a ServeMux, and for each path that a handler compares itself.
 func (s source) routes() (routes []string) {
 	isPath := func(e ast.Expr) bool { return e != nil && strings.HasSuffix(types.ExprString(e), ".URL.Path") }
 	for pkg := range s {
 		var patterns []ast.Expr
+		server := map[string]string{"nodeapi": "inspect", "inspect": "inspect", "blobserver": "blobserver"}[pkg] // of its table
 		for _, node := range s.nodes(pkg) {
 			switch n := node.(type) {
 			case *ast.CallExpr:
@@ -67,8 +67,8 @@ func (s source) routes() (routes []string) {
 					patterns = append(patterns, n.Args[0])
 				}
 			case *ast.KeyValueExpr:
-				if types.ExprString(n.Key) == "Pattern" && (pkg == "nodeapi" || pkg == "inspect") {
-					routes = append(routes, "inspect "+s.evaluate(pkg, n.Value))
+				if types.ExprString(n.Key) == "Pattern" && server != "" {
+					routes = append(routes, server+" "+s.evaluate(pkg, n.Value))
 				}
 			case *ast.BinaryExpr:
 				if isPath(n.X) {
@@ -108,19 +108,6 @@ func (s source) evaluate(pkg string, expression ast.Expr) string {
 		}
 	}
 	return unknown
-}
-
-// words returns the strings of some packages that could be an element of a path.
-func (s source) words(packages ...string) (words []string) {
-	element := regexp.MustCompile(`^"/?([a-z][a-z0-9-]*)/?"$`)
-	for _, pkg := range packages {
-		for _, node := range s.nodes(pkg) {
-			if n, isLiteral := node.(*ast.BasicLit); isLiteral && element.MatchString(n.Value) {
-				words = append(words, strings.Trim(n.Value, `"/`))
-			}
-		}
-	}
-	return slices.Compact(slices.Sorted(slices.Values(words)))
 }
 
 // listeners returns the functions of a package that call net.Listen.

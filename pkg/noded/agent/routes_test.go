@@ -10,7 +10,6 @@ import (
 	"maps"
 	"net"
 	"net/http"
-	"net/http/httptest"
 	"os"
 	"slices"
 	"strings"
@@ -90,24 +89,25 @@ var admitted = map[string]string{
 	"escrow /v1/escrow/volume":  members + " former-node",
 	"escrow /v1/escrow/appeal":  anyCertificate,
 
-	"blobserver /v1/groups/txn":                      deployers + " other-deployer", // the tests of gateway try the keys
-	"blobserver GET /v1/groups/{name}/backups":       "node-of-shop",
-	"blobserver HEAD /v1/groups/{name}/backups":      "node-of-shop",
-	"blobserver GET /v1/groups/{name}/parts/{part}":  writers + " node-of-shop",
-	"blobserver HEAD /v1/groups/{name}/parts/{part}": writers + " node-of-shop",
-	"blobserver GET /v1/groups/{name}/blobs/{blob}":  writers + " node-of-shop",
-	"blobserver HEAD /v1/groups/{name}/blobs/{blob}": writers + " node-of-shop",
-	"blobserver PUT /v1/groups/{name}/blobs/{blob}":  writers,
-	"blobserver POST /v1/groups/{name}/blobs":        writers,
+	"blobserver /v1/groups/txn":                     deployers + " other-deployer", // the tests of gateway try the keys
+	"blobserver GET /v1/groups/{group}/backups":     "node-of-shop",
+	"blobserver HEAD /v1/groups/{group}/backups":    "node-of-shop",
+	"blobserver GET /v1/groups/{group}/parts/{id}":  writers + " node-of-shop",
+	"blobserver HEAD /v1/groups/{group}/parts/{id}": writers + " node-of-shop",
+	"blobserver GET /v1/groups/{group}/blobs/{id}":  writers + " node-of-shop",
+	"blobserver HEAD /v1/groups/{group}/blobs/{id}": writers + " node-of-shop",
+	"blobserver PUT /v1/groups/{group}/blobs/{id}":  writers,
+	"blobserver POST /v1/groups/{group}/blobs":      writers,
 
-	"blobserver GET /v1/groups/{name}/images/{blob}":  "node-of-shop",
-	"blobserver POST /v1/groups/{name}/images/{blob}": "node-of-shop",
+	"blobserver GET /v1/groups/{group}/images/{id}":          "node-of-shop",
+	"blobserver POST /v1/groups/{group}/images/{id}":         "node-of-shop",
+	"blobserver GET /v1/groups/{group}/images/{id}/{digest}": "node-of-shop",
 }
 
 // withoutRoles are the patterns that look at no certificate.
 var withoutRoles = []string{
 	"enroll POST /v1/escrow/", "enroll /v1/groups/", // they only lead to the routes of escrow and blobserver
-	"inspect /",          // it tells an operator that there is no such route
+	"inspect /", "blobserver /", // they say that there is no such route
 	"agent GET /metrics", // for everybody, if the owner has set an address
 	// For root alone. See TestOnlyRootMayUseTheLocalSocket in discovery.
 	"discovery POST /check", "discovery POST /data", "discovery POST /belongs",
@@ -117,7 +117,7 @@ var withoutRoles = []string{
 var (
 	shopsImage                 = project.Image{Pinned: "db"}
 	shopsDefinition, shopsBlob = strings.Repeat("a", 32), savedcluster.ImageKey("shop", shopsImage) // which has the form of a digest
-	wildcards                  = strings.NewReplacer("{name}", "shop", "{group}", "shop", "{service}", "db", "{part}", shopsDefinition, "{blob}", shopsBlob)
+	wildcards                  = strings.NewReplacer("{group}", "shop", "{service}", "db", "parts/{id}", "parts/"+shopsDefinition, "{id}", shopsBlob, "{digest}", shopsBlob)
 )
 
 // TestMain stands in for the helper process, which would otherwise run the tests again.
@@ -135,7 +135,6 @@ type ports struct {
 	cluster       *callertest.Cluster
 	callers       map[string]*tls.Certificate
 	inspect, join string // addresses on loopback
-	blobServer    http.Handler
 }
 
 func newPorts(t *testing.T) ports {
@@ -170,7 +169,7 @@ func newPorts(t *testing.T) ports {
 		return listener.Addr().String()
 	}
 	join := joinServer(f.Env, store)
-	return ports{t: t, cluster: c, callers: allCallers(c), inspect: serve(inspectServer(f.Env).Serve), join: serve(join.Serve), blobServer: join.Groups}
+	return ports{t: t, cluster: c, callers: allCallers(c), inspect: serve(inspectServer(f.Env).Serve), join: serve(join.Serve)}
 }
 
 func allCallers(c *callertest.Cluster) map[string]*tls.Certificate {
@@ -263,31 +262,12 @@ func TestTheHelperLearnsWhichRouteATransferHasTaken(t *testing.T) {
 }
 
 func TestEveryRouteIsListed(t *testing.T) {
-	p, served := newPorts(t), readSource(t, "../../noded", "../../app", "../../cluster", "../../model")
-	found := p.routesOfBlobServer(served.words("blobserver", "blobstore", "gateway"))
-	found = append(found, served.routes()...)
-	listed := slices.AppendSeq(slices.Clone(withoutRoles), maps.Keys(admitted))
+	served := readSource(t, "../../noded", "../../app", "../../cluster", "../../model", "../../base/drainer")
+	found := served.routes()
+	isHead := func(route string) bool { return strings.Contains(route, " HEAD ") } // which a pattern with GET matches too
+	listed := slices.DeleteFunc(slices.AppendSeq(slices.Clone(withoutRoles), maps.Keys(admitted)), isHead)
 	require.ElementsMatch(t, listed, slices.Compact(slices.Sorted(slices.Values(found))), "list A is in this test, and list B in the source")
 
 	// runForward passes a client on to the store, which decides. listenForCalls reads nothing.
 	require.ElementsMatch(t, []string{"runInspect", "runEnroll", "runDocker", "serveMetrics", "runForward", "listenForCalls"}, served.listeners("agent"))
-}
-
-// routesOfBlobServer tries some words, because the blob server takes its paths apart itself.
-func (p ports) routesOfBlobServer(words []string) (routes []string) {
-	state := &tls.ConnectionState{PeerCertificates: p.cluster.Chain(p.callers["operator"])}
-	for _, word := range words {
-		for _, method := range []string{http.MethodGet, http.MethodHead, http.MethodPost, http.MethodPut, http.MethodPatch, http.MethodDelete} {
-			for _, id := range []string{"", "/{part}", "/{blob}"} {
-				route := "blobserver " + method + " /v1/groups/{name}/" + word + id
-				request, response := p.request(route), httptest.NewRecorder()
-				request.TLS = state
-				p.blobServer.ServeHTTP(response, request)
-				if response.Body.String() != "no such request\n" {
-					routes = append(routes, route)
-				}
-			}
-		}
-	}
-	return routes
 }

@@ -8,8 +8,6 @@ import (
 	"encoding/json"
 	"net/http"
 
-	"github.com/sirupsen/logrus"
-
 	"github.com/corebox-os/corebox/pkg/app/store/keys"
 	"github.com/corebox-os/corebox/pkg/app/store/records"
 	"github.com/corebox-os/corebox/pkg/model/layout"
@@ -17,12 +15,7 @@ import (
 )
 
 // serveBackups gives a node the repository and the password of one application, and never the cluster's own password.
-func (d *Server) serveBackups(w http.ResponseWriter, r *http.Request, group string) {
-	if err := d.keepsData(r.Context(), r.TLS.PeerCertificates, group); err != nil {
-		d.Log.WithError(err).WithFields(logrus.Fields{"from": r.RemoteAddr, "group": group}).Warn("refused a request for the credentials of backups")
-		http.Error(w, err.Error(), http.StatusForbidden)
-		return
-	}
+func (d *Server) serveBackups(w http.ResponseWriter, r *http.Request, group, _ string) {
 	var setting project.ClusterBackup
 	value, err := keys.Get(r.Context(), d.Store, layout.BackupsAccess)
 	switch {
@@ -37,7 +30,7 @@ func (d *Server) serveBackups(w http.ResponseWriter, r *http.Request, group stri
 
 // keepsData returns nil if the client is a node to which one of the group's services is tied, or the only node that runs
 // any. It must match by labels that an operator has granted.
-func (d *Server) keepsData(ctx context.Context, chain []*x509.Certificate, group string) error {
+func (d *Server) keepsData(ctx context.Context, chain []*x509.Certificate, group, _ string) error {
 	n, err := d.member(ctx, chain)
 	if err != nil {
 		return err

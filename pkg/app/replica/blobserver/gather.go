@@ -18,7 +18,7 @@ import (
 )
 
 // serveGather handles a blobstore.Wanted of a client that may write the group.
-func (d *Server) serveGather(w http.ResponseWriter, r *http.Request, group string) {
+func (d *Server) serveGather(w http.ResponseWriter, r *http.Request, group, _ string) {
 	var wanted blobstore.Wanted
 	err := json.NewDecoder(http.MaxBytesReader(w, r.Body, blobstore.MaxWanted)).Decode(&wanted)
 	if err != nil || slices.ContainsFunc(wanted.Digests, func(digest string) bool { return !records.IsHex(digest, 64) }) {

@@ -9,11 +9,8 @@ import (
 	"errors"
 	"net/http"
 	"slices"
-	"strings"
 	"sync"
 	"time"
-
-	"github.com/sirupsen/logrus"
 
 	"github.com/corebox-os/corebox/pkg/app/backup/savedcluster"
 	"github.com/corebox-os/corebox/pkg/app/backup/transfer"
@@ -41,19 +38,10 @@ type searcher struct {
 	missedTime time.Time
 }
 
-// serveImage takes KEY or KEY/DIGEST.
-func (d *Server) serveImage(w http.ResponseWriter, r *http.Request, group, path string) {
-	key, digest, isBlob := strings.Cut(path, "/")
-	searches := r.Method == http.MethodPost && !isBlob
-	if !records.IsHex(key, 64) || r.Method != http.MethodGet && !searches {
-		http.Error(w, "no such request", http.StatusBadRequest)
-		return
-	}
-	if err := d.mayPull(r.Context(), r.TLS.PeerCertificates, group, key); err != nil {
-		d.Log.WithError(err).WithFields(logrus.Fields{"from": r.RemoteAddr, "group": group}).Warn("refused a request for a saved image")
-		http.Error(w, err.Error(), http.StatusForbidden)
-		return
-	}
+// serveImage describes an image, after a search for POST, or sends one of its blobs.
+func (d *Server) serveImage(w http.ResponseWriter, r *http.Request, group, key string) {
+	digest := r.PathValue("digest")
+	isBlob, searches := digest != "", r.Method == http.MethodPost
 	var found blobstore.FoundImage
 	found.Image, _ = d.blobs().Image(group, key)
 	switch {

@@ -13,7 +13,7 @@ import (
 	"fmt"
 	"net/http"
 	"slices"
-	"strings"
+	"sync"
 	"sync/atomic"
 	"time"
 
@@ -47,51 +47,66 @@ type Server struct {
 
 	transfers atomic.Int32
 	searcher  searcher
+	register  sync.Once
+	mux       http.ServeMux
+}
+
+// A route is below blobstore.Path, on the join port.
+type route struct {
+	Pattern  string // as for http.ServeMux
+	idDigits int    // of the wildcard id, which is hexadecimal
+	may      func(ctx context.Context, chain []*x509.Certificate, group, id string) error
+	serve    func(w http.ResponseWriter, r *http.Request, group, id string)
+}
+
+func (d *Server) routes() []route {
+	const group = blobstore.Path + "{group}/"
+	return []route{
+		{Pattern: "GET " + group + blobstore.Backups, may: d.keepsData, serve: d.serveBackups},
+		{Pattern: "GET " + group + blobstore.Definitions + "/{id}", idDigits: 32, may: d.mayRead, serve: d.serveDefinition},
+		{Pattern: "GET " + group + blobstore.Blobs + "/{id}", idDigits: 64, may: d.mayRead, serve: d.blobs().Serve},
+		{Pattern: "PUT " + group + blobstore.Blobs + "/{id}", idDigits: 64, may: d.mayWrite, serve: d.blobs().Serve},
+		{Pattern: "POST " + group + blobstore.Blobs, may: d.mayWrite, serve: d.serveGather},
+		{Pattern: "GET " + group + blobstore.Images + "/{id}", idDigits: 64, may: d.mayPull, serve: d.serveImage},
+		{Pattern: "POST " + group + blobstore.Images + "/{id}", idDigits: 64, may: d.mayPull, serve: d.serveImage},
+		{Pattern: "GET " + group + blobstore.Images + "/{id}/{digest}", idDigits: 64, may: d.mayPull, serve: d.serveImage},
+	}
 }
 
 func (d *Server) ServeHTTP(w http.ResponseWriter, r *http.Request) {
-	if r.URL.Path == blobstore.Path+gateway.Path {
-		d.serveTxn(w, r)
+	d.register.Do(func() {
+		d.mux.HandleFunc("/", refuseUnknown)
+		d.mux.HandleFunc(blobstore.Path+gateway.Path, d.serveTxn)
+		for _, route := range d.routes() {
+			d.mux.HandleFunc(route.Pattern, func(w http.ResponseWriter, r *http.Request) { d.serve(w, r, route) })
+		}
+	})
+	d.mux.ServeHTTP(w, r)
+}
+
+func refuseUnknown(w http.ResponseWriter, _ *http.Request) {
+	http.Error(w, "no such request", http.StatusBadRequest)
+}
+
+func (d *Server) serve(w http.ResponseWriter, r *http.Request, route route) {
+	group, id := r.PathValue("group"), r.PathValue("id")
+	if registry.CheckName(group) != nil || !records.IsHex(id, route.idDigits) {
+		refuseUnknown(w, r)
 		return
 	}
-	group, rest, _ := strings.Cut(strings.TrimPrefix(r.URL.Path, blobstore.Path), "/")
-	kind, id, _ := strings.Cut(rest, "/")
-	isDefinition, isBlob := kind == blobstore.Definitions && records.IsHex(id, 32), kind == blobstore.Blobs && records.IsHex(id, 64)
-	reads := r.Method == http.MethodGet || r.Method == http.MethodHead
-	uploads := isBlob && r.Method == http.MethodPut
-	gathers := rest == blobstore.Blobs && r.Method == http.MethodPost
-	isKnown := (isDefinition || isBlob) && reads || uploads || gathers
-	switch {
-	case registry.CheckName(group) == nil && rest == blobstore.Backups && reads:
-		d.serveBackups(w, r, group)
-		return
-	case registry.CheckName(group) == nil && kind == blobstore.Images:
-		d.serveImage(w, r, group, id)
-		return
-	case registry.CheckName(group) != nil, !isKnown:
-		http.Error(w, "no such request", http.StatusBadRequest)
-		return
-	}
-	chain := r.TLS.PeerCertificates
-	var err error
-	if reads && pki.HasRole(chain[0], layout.Node) {
-		err = d.mayRun(r.Context(), chain, group, id)
-	} else {
-		err = d.mayWrite(chain, group)
-	}
-	if err != nil {
-		d.Log.WithError(err).WithFields(logrus.Fields{"from": r.RemoteAddr, "group": group}).Warn("refused a request for a Compose project")
+	if err := route.may(r.Context(), r.TLS.PeerCertificates, group, id); err != nil {
+		d.Log.WithError(err).WithFields(logrus.Fields{"from": r.RemoteAddr, "group": group, "route": route.Pattern}).Warn("refused a request for a Compose project")
 		http.Error(w, err.Error(), http.StatusForbidden)
 		return
 	}
-	switch {
-	case isDefinition:
-		d.serveDefinition(w, r, group, id)
-	case gathers:
-		d.serveGather(w, r, group)
-	default:
-		d.blobs().Serve(w, r, group, id)
+	route.serve(w, r, group, id)
+}
+
+func (d *Server) mayRead(ctx context.Context, chain []*x509.Certificate, group, id string) error {
+	if pki.HasRole(chain[0], layout.Node) {
+		return d.mayRun(ctx, chain, group, id)
 	}
+	return d.mayWrite(ctx, chain, group, id)
 }
 
 // mayRun returns nil if the client is a node that runs a service with this definition or blob, in the
@@ -176,7 +191,7 @@ func (d *Server) serveDefinition(w http.ResponseWriter, r *http.Request, group, 
 }
 
 // mayWrite returns nil if the client may set the group.
-func (d *Server) mayWrite(chain []*x509.Certificate, group string) error {
+func (d *Server) mayWrite(_ context.Context, chain []*x509.Certificate, group, _ string) error {
 	groups := gateway.GroupsOf(chain[0])
 	switch {
 	case groups == nil:

@@ -170,7 +170,11 @@ func TestAServerRefusesMalformedRequests(t *testing.T) {
 		{http.MethodPost, "shop/other"}, {http.MethodGet, "shop/" + blobstore.Blobs}, {http.MethodPut, backupsOfShop}, {http.MethodGet, "../" + blobstore.Backups},
 		{http.MethodPut, "shop" + path + definitionID(1)}, {http.MethodDelete, "shop" + blobs + records.Digest(nil)},
 	} {
-		if response := f.ask(operator, call[0], call[1], "{}"); response.Code != http.StatusBadRequest {
+		want := http.StatusBadRequest
+		if strings.Contains(call[1], "..") { // a ServeMux only names the clean path
+			want = http.StatusTemporaryRedirect
+		}
+		if response := f.ask(operator, call[0], call[1], "{}"); response.Code != want {
 			t.Errorf("%s: got %d", call, response.Code)
 		}
 	}
