@@ -11,6 +11,7 @@ import (
 
 	"github.com/corebox-os/corebox/applets/internal/ctl"
 	"github.com/corebox-os/corebox/pkg/app/client/overview"
+	"github.com/corebox-os/corebox/pkg/base/cli"
 )
 
 // This file ends a command with one line if a backup fails, or the OS is overdue for fixes. Nothing else would tell
@@ -100,8 +101,7 @@ func (a *verbs) remind(result error) error {
 	if line == "" {
 		return result
 	}
-	isPrinted := result != nil && !strings.HasPrefix(result.Error(), "exit code ") // as cli.Exit is not
-	if isPrinted {
+	if result != nil && !cli.IsSilent(result) {
 		return fmt.Errorf("%w\n%s", result, line)
 	}
 	_ = a.Out.Flush()                // for the order of the lines

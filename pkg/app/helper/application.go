@@ -25,6 +25,7 @@ import (
 	"github.com/corebox-os/corebox/pkg/app/reconcile/observe"
 	"github.com/corebox-os/corebox/pkg/box/projectdir"
 	"github.com/corebox-os/corebox/pkg/cluster/local"
+	"github.com/corebox-os/corebox/pkg/model/errcode"
 	"github.com/corebox-os/corebox/pkg/model/project"
 	"github.com/corebox-os/corebox/pkg/node/helpercall"
 )
@@ -113,7 +114,7 @@ func restart(ctx context.Context, node node) error {
 	}
 	var v project.Verdict
 	if err := node.restart(ctx, r); err != nil {
-		v.Problem = observe.Redact(projectdir.Local{Root: node.root, Group: r.Group}, err.Error())
+		v.Problem, v.Cause = observe.Redact(projectdir.Local{Root: node.root, Group: r.Group}, err.Error()), errcode.CauseOf(err)
 	}
 	return json.NewEncoder(os.Stdout).Encode(v)
 }

@@ -16,6 +16,7 @@ import (
 	"github.com/corebox-os/corebox/pkg/app/reconcile/spec"
 	"github.com/corebox-os/corebox/pkg/box/entrance"
 	"github.com/corebox-os/corebox/pkg/box/projectdir"
+	"github.com/corebox-os/corebox/pkg/model/errcode"
 	"github.com/corebox-os/corebox/pkg/model/project"
 	discovery "github.com/corebox-os/corebox/pkg/model/service"
 )
@@ -24,7 +25,7 @@ import (
 func (n node) oneOff(ctx context.Context, o backend.OneOff) project.Verdict {
 	l := projectdir.Local{Root: n.root, Group: o.Group}
 	if err := n.createOneOff(ctx, o); err != nil {
-		return project.Verdict{Problem: observe.Redact(l, err.Error())}
+		return project.Verdict{Problem: observe.Redact(l, err.Error()), Cause: errcode.CauseOf(err)}
 	}
 	return project.Verdict{}
 }

@@ -26,6 +26,7 @@ import (
 	"github.com/corebox-os/corebox/pkg/box/entrance"
 	"github.com/corebox-os/corebox/pkg/box/projectdir"
 	"github.com/corebox-os/corebox/pkg/model/condition"
+	"github.com/corebox-os/corebox/pkg/model/errcode"
 	"github.com/corebox-os/corebox/pkg/model/project"
 )
 
@@ -64,7 +65,7 @@ func (n node) run(ctx context.Context, verb project.Verb, groups []string) (all 
 			err = execute.WayBackError{Cause: errors.New(why)}
 		}
 		if err != nil {
-			v.Problem = err.Error()
+			v.Problem, v.Cause = err.Error(), errcode.CauseOf(err)
 		}
 		all.Starts, all.Locks = all.Starts+v.Starts, v.Locks
 		all.Outcome += observe.Redact(e.Local, v.Outcome)
@@ -73,7 +74,7 @@ func (n node) run(ctx context.Context, verb project.Verb, groups []string) (all 
 			all.Notes = append(all.Notes, observe.Redact(e.Local, note))
 		}
 		if v.Problem != "" && !all.Final {
-			all.Problem, all.Final = observe.Redact(e.Local, v.Problem), v.Final
+			all.Problem, all.Cause, all.Final = observe.Redact(e.Local, v.Problem), v.Cause, v.Final
 		}
 	}
 	return all

@@ -8,6 +8,7 @@ import (
 
 	"github.com/corebox-os/corebox/pkg/app/store/stage"
 	"github.com/corebox-os/corebox/pkg/model/codec"
+	"github.com/corebox-os/corebox/pkg/model/errcode"
 	"github.com/corebox-os/corebox/pkg/model/project"
 )
 
@@ -186,7 +187,7 @@ func (s decider) supervise(n Node, p Progress) (Progress, bool) {
 		turn.IsTransaction = false
 	}
 	if max(n.Age, s.known.TurnAges[turn.ID]) > turn.Deadline() {
-		return p.End(n.Name, p.Held, fmt.Sprintf("the node did not report within %v", turn.Deadline())), true
+		return p.End(n.Name, p.Held, fmt.Sprintf("the node did not report within %v", turn.Deadline()), errcode.Cause{}), true
 	}
 	for group := range turn.Moves {
 		if s.isOutdated(group, n) && !turn.Cancelled {

@@ -13,6 +13,7 @@ import (
 
 	"github.com/corebox-os/corebox/pkg/app/store/stage"
 	"github.com/corebox-os/corebox/pkg/cluster/registry"
+	"github.com/corebox-os/corebox/pkg/model/errcode"
 	"github.com/corebox-os/corebox/pkg/model/project"
 	"github.com/corebox-os/corebox/pkg/testbed/need"
 )
@@ -51,7 +52,7 @@ func (w *world) end(n *Node, reason string) {
 		}
 	}
 	maps.DeleteFunc(held, func(_ string, a project.AssignmentRef) bool { return a.IsZero() })
-	n.Progress, n.Age = new(n.Progress.End(n.Name, held, reason)), 0
+	n.Progress, n.Age = new(n.Progress.End(n.Name, held, reason, errcode.Cause{})), 0
 }
 
 func (w *world) pass(d time.Duration) {

@@ -13,6 +13,7 @@ import (
 
 	"github.com/corebox-os/corebox/pkg/cluster/registry"
 	"github.com/corebox-os/corebox/pkg/model/codec"
+	"github.com/corebox-os/corebox/pkg/model/errcode"
 	"github.com/corebox-os/corebox/pkg/model/project"
 )
 
@@ -140,6 +141,15 @@ type Failure struct {
 	Assignment project.AssignmentRef `json:"digest"`   // what the node was to have
 	Reason     string                `json:"reason"`
 	Count      int                   `json:"count"` // in a row
+	Cause      errcode.Cause         `json:"cause,omitzero"`
+}
+
+// Err returns the reason with its cause, or nil for nil.
+func (f *Failure) Err() error {
+	if f == nil {
+		return nil
+	}
+	return f.Cause.Received(f.Reason)
 }
 
 // A Move is the part of a turn that concerns one group.
@@ -219,7 +229,8 @@ const maxReason = 2000
 
 // End returns the progress after its turn has ended: with a reason, in failure. The failure
 // of a cancelled turn does not count.
-func (p Progress) End(node string, held map[string]project.AssignmentRef, reason string) Progress {
+func (p Progress) End(node string, held map[string]project.AssignmentRef, reason string, cause errcode.Cause) Progress {
+	cause.Code = cmp.Or(cause.Code, errcode.Other)
 	next := Progress{Held: held, Kept: p.Kept, Failures: map[string]Failure{}, Unknown: p.Unknown}
 	maps.Copy(next.Failures, p.Failures)
 	if len(p.Beside) > 0 {
@@ -238,7 +249,7 @@ func (p Progress) End(node string, held map[string]project.AssignmentRef, reason
 			last.Count = 0
 		}
 		line := fmt.Sprintf("%.*s", maxReason, strings.Join(strings.Fields(reason), " "))
-		next.Failures[group] = Failure{node, move.Revision, move.Assignment, line, last.Count + 1}
+		next.Failures[group] = Failure{node, move.Revision, move.Assignment, line, last.Count + 1, cause}
 	}
 	return next
 }

@@ -5,6 +5,7 @@
 package runs
 
 import (
+	"errors"
 	"fmt"
 	"hash/crc32"
 	"slices"
@@ -13,6 +14,7 @@ import (
 
 	"github.com/corebox-os/corebox/pkg/app/backup/backupset"
 	"github.com/corebox-os/corebox/pkg/base/cron"
+	"github.com/corebox-os/corebox/pkg/model/errcode"
 )
 
 const (
@@ -32,13 +34,14 @@ const (
 type Record struct {
 	Schedule string `json:"schedule"`
 	// Began is when the last scheduled run did or, before the first, when the schedule was set.
-	Began     time.Time `json:"began,omitzero"`
-	Running   bool      `json:"running,omitempty"`
-	Missed    time.Time `json:"missed,omitzero"` // the first time that was left out before the last run
-	Failure   string    `json:"failure,omitempty"`
-	Stall     string    `json:"stall,omitempty"`   // the error at which the running backup keeps trying
-	Retries   int       `json:"retries,omitempty"` // of the last scheduled backup
-	Succeeded time.Time `json:"succeeded,omitzero"`
+	Began     time.Time    `json:"began,omitzero"`
+	Running   bool         `json:"running,omitempty"`
+	Missed    time.Time    `json:"missed,omitzero"` // the first time that was left out before the last run
+	Failure   string       `json:"failure,omitempty"`
+	Code      errcode.Code `json:"code,omitempty"`    // of Failure
+	Stall     string       `json:"stall,omitempty"`   // the error at which the running backup keeps trying
+	Retries   int          `json:"retries,omitempty"` // of the last scheduled backup
+	Succeeded time.Time    `json:"succeeded,omitzero"`
 	Saved
 	Proved time.Time `json:"proved,omitzero"` // when a backup last passed its trial
 	Proof  string    `json:"proof,omitempty"` // what that trial did
@@ -60,11 +63,12 @@ type Record struct {
 
 // Saved describes the last good backup.
 type Saved struct {
-	LeftOut  []string  `json:"leftOut,omitempty"` // the data that it lacks
-	Warning  string    `json:"warning,omitempty"`
-	Node     string    `json:"node,omitempty"`
-	Snapshot time.Time `json:"snapshot,omitzero"`
-	Point    string    `json:"point,omitempty"` // see transfer.PointTag
+	LeftOut     []string     `json:"leftOut,omitempty"` // the data that it lacks
+	Warning     string       `json:"warning,omitempty"`
+	WarningCode errcode.Code `json:"warningCode,omitempty"`
+	Node        string       `json:"node,omitempty"`
+	Snapshot    time.Time    `json:"snapshot,omitzero"`
+	Point       string       `json:"point,omitempty"` // see transfer.PointTag
 	// Data has the DataID of each volume and directory that it covers. A stored record may have none.
 	Data []uint32 `json:"data,omitempty"`
 	// Repository is the DataID of no name. A stored record may have none.
@@ -90,13 +94,10 @@ func (s *Saved) SetData(repository string, names []string) {
 	}
 }
 
-// Shrinkage begins the Warning about data that has shrunk.
-const Shrinkage = "the data has shrunk"
-
-// AfterRestore returns the record without that warning, whose advice would now replace newer data.
+// AfterRestore returns the record without the warning about data that has shrunk, whose advice would now replace newer data.
 func (r Record) AfterRestore() Record {
-	if strings.HasPrefix(r.Warning, Shrinkage) {
-		r.Warning = ""
+	if errors.Is(r.WarningCode.Received(r.Warning), errcode.Shrunk) {
+		r.Warning, r.WarningCode = "", ""
 	}
 	return r
 }

@@ -27,6 +27,7 @@ import (
 	"github.com/corebox-os/corebox/pkg/box/projectdir"
 	"github.com/corebox-os/corebox/pkg/cluster/boxconn"
 	"github.com/corebox-os/corebox/pkg/cluster/local"
+	"github.com/corebox-os/corebox/pkg/model/errcode"
 	"github.com/corebox-os/corebox/pkg/model/project"
 )
 
@@ -79,12 +80,12 @@ func RestoreImages(ctx context.Context, l projectdir.Local) error {
 func (f *Fetcher) getImages(ctx context.Context, boxd *client.Client, s project.Service) error {
 	for _, image := range s.Images {
 		if err := f.getImage(ctx, boxd, image, s.RegistryAuth); err != nil {
-			return fmt.Errorf("cannot get the image %s of service %s: %w", image.Name, s.Name, err)
+			return errcode.Cause{Code: errcode.NoImage, Service: s.Name}.Mark(fmt.Errorf("cannot get the image %s of service %s: %w", image.Name, s.Name, err))
 		}
 	}
 	if b := s.Tasks().Backup; b != nil && b.Image != nil {
 		if err := f.getImage(ctx, boxd, *b.Image, ""); err != nil {
-			return fmt.Errorf("cannot get the image %s for the backups: %w", b.Image.Name, err)
+			return errcode.NoImage.Mark(fmt.Errorf("cannot get the image %s for the backups: %w", b.Image.Name, err))
 		}
 	}
 	return nil

@@ -135,6 +135,12 @@ func (e *exitError) Unwrap() error { return e.err }
 // Exit ends the applet with a code and no message.
 func Exit(code int) error { return &exitError{code: code} }
 
+// IsSilent reports whether an error is from Exit.
+func IsSilent(err error) bool {
+	exit, isExit := errors.AsType[*exitError](err)
+	return isExit && exit.err == nil
+}
+
 // ExitWith ends the applet with a code and prints err.
 func ExitWith(code int, err error) error { return &exitError{code, err} }
 

@@ -1,6 +1,7 @@
 package condition
 
 import (
+	"cmp"
 	"fmt"
 	"maps"
 	"slices"
@@ -9,6 +10,7 @@ import (
 
 	"github.com/moby/moby/api/types/container"
 
+	"github.com/corebox-os/corebox/pkg/model/errcode"
 	"github.com/corebox-os/corebox/pkg/model/project"
 	"github.com/corebox-os/corebox/pkg/model/service"
 )
@@ -71,11 +73,20 @@ type Finding struct {
 	Problem string
 	// Detail continues Problem. It may have the container's output.
 	Detail string
-	Final  bool // waiting is of no use
+	Code   errcode.Code // empty for most
+	Final  bool         // waiting is of no use
 	// IsAwaited says that Problem names something that has not happened yet, so that "in time" can follow it.
 	IsAwaited bool
 	// IsUnknown says that the check itself has failed, which is neither health nor its absence.
 	IsUnknown bool
+}
+
+// Cause returns the zero value if there is no problem.
+func (f Finding) Cause() errcode.Cause {
+	if f.Problem == "" {
+		return errcode.Cause{}
+	}
+	return errcode.Cause{Code: cmp.Or(f.Code, errcode.Other), Service: f.Want.Service}
 }
 
 // Owns reports whether a container belongs to the service. The containers of `docker compose run` are not.
@@ -252,24 +263,31 @@ func describe(c container.InspectResponse) Finding {
 	state := c.State
 	switch Of(state) {
 	case Created:
-		return Finding{Kind: Missing, Problem: "has not started", IsAwaited: true}
+		return Finding{Kind: Missing, Problem: project.NotStarted, IsAwaited: true}
 	case CannotStart:
 		return Finding{Kind: Missing, Problem: project.CannotStart, Detail: ": " + state.Error, Final: true}
 	case Starting:
 		return Finding{Kind: Pending, Problem: "has not passed its health check", Detail: lastCheck(state.Health), IsAwaited: true}
 	case Unhealthy:
 		if state.OOMKilled {
-			return Finding{Kind: Failing, Problem: "is unhealthy, and has run out of memory", Detail: lastCheck(state.Health), Final: true}
+			return Finding{Kind: Failing, Problem: "is unhealthy, and has run out of memory", Code: errcode.OutOfMemory, Detail: lastCheck(state.Health), Final: true}
 		}
-		return Finding{Kind: Failing, Problem: "is unhealthy", Detail: lastCheck(state.Health), Final: true}
+		return Finding{Kind: Failing, Problem: "is unhealthy", Code: errcode.Unhealthy, Detail: lastCheck(state.Health), Final: true}
 	case Paused:
 		return Finding{Kind: Failing, Problem: "is paused", Detail: "; resume it with 'docker unpause'", Final: true}
 	case Restarting:
-		return Finding{Kind: Pending, Problem: "keeps restarting", Detail: ": it " + describeExit(state), Final: c.RestartCount >= maxRestarts}
+		return Finding{Kind: Pending, Problem: "keeps restarting", Code: codeOfExit(state), Detail: ": it " + describeExit(state), Final: c.RestartCount >= maxRestarts}
 	case Exited:
-		return Finding{Kind: Ended, Problem: describeExit(state), Final: true}
+		return Finding{Kind: Ended, Problem: describeExit(state), Code: codeOfExit(state), Final: true}
 	}
 	return Finding{}
+}
+
+func codeOfExit(state *container.State) errcode.Code {
+	if state.OOMKilled {
+		return errcode.OutOfMemory
+	}
+	return errcode.Crashed
 }
 
 func describeExit(state *container.State) string {

@@ -16,6 +16,24 @@ const (
 	NotFound  Code = "not-found" // the node lacks the route, or what the request names
 	Elsewhere Code = "elsewhere" // the service is not on this node
 	Revoked   Code = "revoked"   // the caller's certificate
+	TooLarge  Code = "too-large" // the response to a deployer's transaction
+
+	Crashed     Code = "crashed" // a container has exited, or keeps restarting
+	OutOfMemory Code = "out-of-memory"
+	Unhealthy   Code = "unhealthy"
+	NoImage     Code = "no-image"
+	NoDisk      Code = "no-disk" // to restore data to
+
+	BadSnapshot Code = "bad-snapshot" // another snapshot may work
+	Damaged     Code = "damaged"      // the repository of backups
+	NeedsRepair Code = "needs-repair" // likewise, and its owner has been told how to ask for a repair
+	Shrunk      Code = "shrunk"       // the data of a backup
+
+	NoUpdater    Code = "no-updater"    // updated is not running
+	BadDelta     Code = "bad-delta"     // the whole release may work
+	Halted       Code = "halted"        // an update does not go on by itself, or not soon
+	AwaitsWindow Code = "awaits-window" // for reboots
+	AwaitsReboot Code = "awaits-reboot" // by the operator
 )
 
 // Header has the code of an HTTP response whose body is the text of an error.
@@ -23,37 +41,54 @@ const Header = "Corebox-Error"
 
 func (c Code) Error() string { return string(c) }
 
+// Mark returns an error with the same text and this code, or nil for nil.
+func (c Code) Mark(err error) error { return Cause{Code: c}.Mark(err) }
+
+// Received returns the error that has arrived as a text with this code, or nil if there is no text.
+func (c Code) Received(text string) error { return Cause{Code: c}.Received(text) }
+
+// Of returns the code to send with an error: the outermost one that it has, or else Other. It returns "" for nil.
+func Of(err error) Code { return CauseOf(err).Code }
+
+// A Cause is a code, and the Compose service that has failed, if there is one.
+type Cause struct {
+	Code    Code   `json:"code,omitempty"`
+	Service string `json:"service,omitempty"`
+}
+
 type marked struct {
 	error
-	code Code
+	cause Cause
 }
 
 func (m marked) Unwrap() error        { return m.error }
-func (m marked) Is(target error) bool { return target == m.code }
+func (m marked) Is(target error) bool { return target == m.cause.Code }
 
-// Mark returns an error with the same text and this code, or nil for nil.
-func (c Code) Mark(err error) error {
-	if err == nil || c == "" {
-		return err
+// Mark is like Code.Mark. Where a field is empty, the error keeps what it had.
+func (c Cause) Mark(err error) error {
+	if err == nil {
+		return nil
 	}
-	return marked{err, c}
+	had := CauseOf(err)
+	return marked{err, Cause{cmp.Or(c.Code, had.Code), cmp.Or(c.Service, had.Service)}}
 }
 
-// Of returns the code to send with an error: the outermost one that it has, or else Other. It returns "" for nil.
-func Of(err error) Code {
-	if m, isMarked := errors.AsType[marked](err); isMarked {
-		return m.code
-	}
-	if err != nil {
-		return Other
-	}
-	return ""
-}
-
-// Received returns the error that has arrived as a text with this code, or nil if there is no text.
-func (c Code) Received(text string) error {
+// Received is like Code.Received.
+func (c Cause) Received(text string) error {
 	if text == "" {
 		return nil
 	}
-	return cmp.Or(c, ofPreviousRelease(text)).Mark(errors.New(text))
+	if c.Code == "" {
+		c = ofPreviousRelease(text)
+	}
+	return marked{errors.New(text), c}
+}
+
+// CauseOf is like Of.
+func CauseOf(err error) Cause {
+	m, isMarked := errors.AsType[marked](err)
+	if !isMarked && err != nil {
+		return Cause{Code: Other}
+	}
+	return m.cause
 }

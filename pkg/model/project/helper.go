@@ -1,6 +1,10 @@
 package project
 
-import "time"
+import (
+	"time"
+
+	"github.com/corebox-os/corebox/pkg/model/errcode"
+)
 
 // A LoadRequest asks for the project of some Compose files.
 type LoadRequest struct {
@@ -94,8 +98,9 @@ const (
 // A Verdict is the outcome of a Verb. It has no hidden value.
 type Verdict struct {
 	Problem string
-	Final   bool   // waiting is of no use
-	Starts  string // changes whenever a container has started anew
+	Cause   errcode.Cause `json:",omitzero"` // of Problem
+	Final   bool          // waiting is of no use
+	Starts  string        // changes whenever a container has started anew
 	// Notes say what a revert has not undone, and the ways on. The notes of a Repair also tell of the crashes during the last
 	// trial, with the containers' output, so only who may deploy the group may see them.
 	Notes []string `json:",omitempty"`
@@ -104,3 +109,6 @@ type Verdict struct {
 	// Locks says after a Repair, for each lock of the node's services, whether the lock's services work here.
 	Locks map[string]bool `json:",omitempty"`
 }
+
+// Err returns the problem, or nil.
+func (v Verdict) Err() error { return v.Cause.Received(v.Problem) }

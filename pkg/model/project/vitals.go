@@ -21,11 +21,12 @@ const (
 	Scheduled State = "scheduled"
 )
 
-// WaitsForDeploy is the Problem of a service that is between two steps of a deploy.
-const WaitsForDeploy = "waits for the deploy"
-
-// CannotStart is the Problem of a container that the engine has failed to start.
-const CannotStart = "cannot start"
+// The values of Vitals.Problem that programs compare with. Other releases do too, so they never change.
+const (
+	WaitsForDeploy = "waits for the deploy" // the service is between two steps of one
+	NotStarted     = "has not started"
+	CannotStart    = "cannot start" // the engine has failed to start the container
+)
 
 // Vitals are what a service does on one node. They have no hidden value, and no output of a container.
 type Vitals struct {

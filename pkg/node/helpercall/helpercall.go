@@ -60,10 +60,7 @@ func Ask(ctx context.Context, root, verb string, request any, log io.Writer) err
 	if err := call(cmd, &v); err != nil {
 		return cmp.Or(ctx.Err(), err)
 	}
-	if v.Problem != "" {
-		return errors.New(v.Problem)
-	}
-	return nil
+	return v.Err()
 }
 
 // HelperOnNode returns the command of the helper for the node that has this root directory.

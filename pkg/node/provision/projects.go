@@ -4,7 +4,6 @@ package provision
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"strings"
 	"time"
@@ -41,8 +40,8 @@ func (n *Node) runProjects(ctx context.Context, verb project.Verb, groups []stri
 		return project.Verdict{}, nil
 	}
 	v, err := helpercall.Run(ctx, n.Root, verb, groups, n.Log)
-	if err == nil && v.Problem != "" {
-		err = errors.New(v.Problem)
+	if err == nil {
+		err = v.Err()
 	}
 	return v, err
 }

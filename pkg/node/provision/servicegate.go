@@ -3,12 +3,14 @@
 package provision
 
 import (
+	"cmp"
 	"fmt"
 	"path"
 	"slices"
 	"strings"
 
 	"github.com/corebox-os/corebox/pkg/base/drainer"
+	"github.com/corebox-os/corebox/pkg/model/errcode"
 	"github.com/corebox-os/corebox/pkg/node/change"
 	"github.com/corebox-os/corebox/pkg/node/internal/unitset"
 	"github.com/corebox-os/corebox/pkg/node/nodedconf"
@@ -165,10 +167,11 @@ func find(results []drainer.Result, like drainer.Result) (drainer.Result, bool) 
 func describe(r drainer.Result) error {
 	switch r.Kind {
 	case drainer.Service:
+		err := errcode.Cause{Service: cmp.Or(r.Port.Service, r.Name)}.Mark(fmt.Errorf("service %s fails its check: %s", r.Name, r.Problem))
 		if r.Presumed || r.Container && r.Group == "" {
-			return fmt.Errorf("service %s fails its check: %s; look for the cause in its log; only if nothing should listen on that port, the label io.corebox.service.PORT.ignore=true exempts it", r.Name, r.Problem)
+			return fmt.Errorf("%w; look for the cause in its log; only if nothing should listen on that port, the label io.corebox.service.PORT.ignore=true exempts it", err)
 		}
-		return fmt.Errorf("service %s fails its check: %s", r.Name, r.Problem)
+		return err
 	case drainer.Template:
 		return fmt.Errorf("template %s: %s", strings.TrimSuffix(path.Base(r.ID), ".conf"), r.Problem)
 	}

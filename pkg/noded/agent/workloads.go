@@ -117,8 +117,8 @@ func (env *Env) repair(ctx context.Context, name string) error {
 	defer cancel()
 	env.Log.WithField("group", name).Info("bringing back missing containers")
 	v, err := follower.Repair(ctx, env.Root, project.Recreate, name, os.Stderr)
-	if err == nil && v.Problem != "" {
-		err = errors.New(v.Problem)
+	if err == nil {
+		err = v.Err()
 	}
 	return err
 }

@@ -11,6 +11,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"github.com/corebox-os/corebox/pkg/model/errcode"
 	"github.com/corebox-os/corebox/pkg/update/control"
 )
 
@@ -138,6 +139,7 @@ func (a *agent) postCommand(w http.ResponseWriter, r *http.Request) {
 		return
 	}
 	if err := a.submit(r.Context(), command); err != nil {
+		w.Header().Set(errcode.Header, string(errcode.Of(err)))
 		http.Error(w, printable(err.Error()), http.StatusConflict)
 		return
 	}

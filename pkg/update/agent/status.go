@@ -11,6 +11,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/corebox-os/corebox/pkg/model/errcode"
 	"github.com/corebox-os/corebox/pkg/update/bootdisk"
 	"github.com/corebox-os/corebox/pkg/update/control"
 	"github.com/corebox-os/corebox/pkg/update/gate"
@@ -97,6 +98,10 @@ func (a *agent) publish(step plan.Step) {
 	s.Changes = a.changes(s.Available)
 	if step.Action == plan.Wait || step.Cause != "" {
 		s.Reason, s.Until = printable(step.Reason), step.Until
+		s.ReasonCode = cmp.Or(step.Code, errcode.Other)
+	}
+	if step.Cause == plan.ForLock && errors.Is(a.steps.err, errcode.Halted) {
+		s.ReasonCode = errcode.Halted
 	}
 	a.explain(&s)
 	if ids := a.vulnerabilities(); len(ids) > 0 && s.State == control.Idle {
@@ -117,7 +122,7 @@ func (a *agent) publish(step plan.Step) {
 	}
 	s.Failed = stepErr != nil
 	if err := cmp.Or(a.configErr, stepErr, a.resumes.err, a.checks.err, a.unlocks.err, a.reports.err, a.exporter.err, a.sentinelErr, a.stranded()); err != nil {
-		s.Error = printable(err.Error())
+		s.Error, s.ErrorCode = printable(err.Error()), errcode.Of(err)
 	}
 	if u := a.record.Update; u != nil {
 		s.Update = &control.Update{Version: u.Image.Version, Delta: u.Delta, Done: u.Checkpoint.Offset, Total: u.Size}

@@ -15,13 +15,14 @@ import (
 	"syscall"
 
 	"github.com/corebox-os/corebox/pkg/disk/live"
+	"github.com/corebox-os/corebox/pkg/model/errcode"
 )
 
 // ErrNotRunning means that no daemon takes requests on the socket.
-var ErrNotRunning = errors.New("updated is not running; see 'systemctl status updated'")
+var ErrNotRunning = errcode.NoUpdater.Mark(errors.New("updated is not running; see 'systemctl status updated'"))
 
 // ErrDelta is part of Status.Error after the delta of a bundle has failed. The full payload may still work.
-var ErrDelta = errors.New("cannot apply the delta")
+var ErrDelta = errcode.BadDelta.Mark(errors.New("cannot apply the delta"))
 
 // A Client talks to the daemon.
 type Client struct{ Socket string }
@@ -112,7 +113,7 @@ func (c Client) call(ctx context.Context, method, route string, body []byte, rea
 	defer end()
 	if response.StatusCode != http.StatusOK {
 		text, err := io.ReadAll(response.Body)
-		return errors.Join(errors.New(strings.TrimSpace(string(text))), err)
+		return errors.Join(errcode.Code(response.Header.Get(errcode.Header)).Received(cmp.Or(strings.TrimSpace(string(text)), response.Status)), err)
 	}
 	if err := read(json.NewDecoder(response.Body)); err != nil {
 		return fmt.Errorf("lost the connection to updated: %w", cmp.Or(ctx.Err(), err))

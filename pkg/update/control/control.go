@@ -13,6 +13,7 @@ package control
 import (
 	"time"
 
+	"github.com/corebox-os/corebox/pkg/model/errcode"
 	"github.com/corebox-os/corebox/pkg/model/finding"
 	"github.com/corebox-os/corebox/pkg/update/manifest"
 )
@@ -42,6 +43,9 @@ type Status struct {
 	Reason string    `json:"reason,omitempty"` // why nothing is happening now
 	Until  time.Time `json:"until,omitzero"`   // when that ends, if known
 	Error  string    `json:"error,omitempty"`
+	// The codes of Reason and Error, for programs.
+	ReasonCode errcode.Code `json:"reasonCode,omitempty"`
+	ErrorCode  errcode.Code `json:"errorCode,omitempty"`
 	// Failed says that the last step of an update failed, not just a check or a report.
 	Failed bool `json:"failed,omitempty"`
 	// Manual says that the state is Unconfigured by choice: the node has neither a repository nor a trusted root.

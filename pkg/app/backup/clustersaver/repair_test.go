@@ -10,13 +10,14 @@ import (
 
 	"github.com/corebox-os/corebox/pkg/app/backup/savedcluster"
 	"github.com/corebox-os/corebox/pkg/app/backup/transfer"
+	"github.com/corebox-os/corebox/pkg/model/errcode"
 )
 
 func TestOnlyTheOwnerWhoWasToldSoGetsARepair(t *testing.T) {
-	for failure, repairs := range map[string]bool{"the repository fails its check; " + savedcluster.RepairAdvice: true, "no route": false} {
+	for code, repairs := range map[errcode.Code]bool{errcode.NeedsRepair: true, errcode.Other: false} {
 		f := newFixture(t)
 		f.reply = func(context.Context) (transfer.Reply, error) {
-			return transfer.Reply{Failures: map[string]string{savedcluster.Tag: failure}}, nil
+			return transfer.Reply{Failures: map[string]string{savedcluster.Tag: "it has failed"}, Code: code}, nil
 		}
 		require.NotEmpty(t, f.after(0))
 		require.NotEmpty(t, f.after(2*firstRetry))

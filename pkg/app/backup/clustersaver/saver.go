@@ -13,7 +13,6 @@ import (
 	"fmt"
 	"runtime"
 	"slices"
-	"strings"
 	"sync"
 	"time"
 
@@ -30,6 +29,7 @@ import (
 	"github.com/corebox-os/corebox/pkg/base/clock"
 	"github.com/corebox-os/corebox/pkg/cluster/local"
 	"github.com/corebox-os/corebox/pkg/cluster/mirror"
+	"github.com/corebox-os/corebox/pkg/model/errcode"
 	"github.com/corebox-os/corebox/pkg/model/finding"
 	"github.com/corebox-os/corebox/pkg/model/layout"
 )
@@ -222,8 +222,8 @@ func (s *Saver) supervise(ctx context.Context, v view, late finding.Finding) (_ 
 // The snapshot gets the images that have some keys.
 func (s *Saver) save(ctx context.Context, v view, imageKeys []string, by string, isForced bool, now time.Time) (r savedcluster.Record, isSame bool, err error) {
 	r = v.Records[s.Node]
-	wantsRepair := r.Setting != v.Revision && strings.Contains(r.Failure, savedcluster.RepairAdvice)
-	if r.Setting != v.Revision { // the destination may be another
+	wantsRepair := r.Setting != v.Revision && errors.Is(r.Code.Received(r.Failure), errcode.NeedsRepair) // only an owner who was told so gets one
+	if r.Setting != v.Revision {                                                                         // the destination may be another
 		r = savedcluster.Record{Setting: v.Revision, Scheduled: now}
 	}
 	r.Tried, r.Cluster, r.Formerly = now, v.cluster, v.ancestors(now)
@@ -260,7 +260,7 @@ func (s *Saver) save(ctx context.Context, v view, imageKeys []string, by string,
 		r.Images.Keys, r.Images.Count, r.Images.Bytes, r.Images.Lacking = images.Keys, images.Count, images.Bytes, images.Lacking
 	}
 	if failure := reply.Failures[savedcluster.Tag]; failure != "" {
-		return r, false, errors.New(failure)
+		return r, false, reply.Code.Received(failure)
 	}
 	if by == transfer.BySchedule {
 		r.Scheduled = now
@@ -298,6 +298,7 @@ func (s *Saver) export(ctx context.Context, v view, formerly []savedcluster.Ance
 
 // record also updates the view. It stores nothing if the setting has been deleted or replaced meanwhile.
 func (s *Saver) record(ctx context.Context, v view, r savedcluster.Record, failure error) error {
+	r.Code = errcode.Of(failure)
 	if failure == nil {
 		r.Failure, r.Failures = "", 0
 	} else {

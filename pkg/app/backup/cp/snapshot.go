@@ -17,6 +17,7 @@ import (
 	"github.com/corebox-os/corebox/pkg/app/backup/internal/locate"
 	"github.com/corebox-os/corebox/pkg/app/backup/internal/repository"
 	"github.com/corebox-os/corebox/pkg/app/backup/operation"
+	"github.com/corebox-os/corebox/pkg/app/backup/restic"
 	"github.com/corebox-os/corebox/pkg/app/backup/schedule"
 	"github.com/corebox-os/corebox/pkg/app/backup/transfer"
 	"github.com/corebox-os/corebox/pkg/app/reconcile/spec"
@@ -151,7 +152,7 @@ var errNotSaved = errors.New("the snapshot lacks a file")
 // visitSaved visits a path of a snapshot. `restic dump` gives only the content of a file or a directory, so its parent has the rest.
 func visitSaved(ctx context.Context, r *repository.Repository, s transfer.Snapshot, name string, visit tarcopy.Visitor) error {
 	parent, err := repository.Decode[savedDirectory](ctx, r, repository.Run{Args: []string{"cat", "tree", s.ID + ":" + path.Dir(name)}})
-	if err != nil && strings.HasSuffix(err.Error(), ": not found") {
+	if errors.Is(err, restic.NoSuchPath) {
 		return errNotSaved
 	}
 	if err != nil {

@@ -9,6 +9,8 @@ import (
 	"slices"
 	"strings"
 	"syscall"
+
+	"github.com/corebox-os/corebox/pkg/model/errcode"
 )
 
 // The exit codes of restic. Versions before 0.17 have only the first.
@@ -24,7 +26,7 @@ var (
 	ErrNoRepository = errors.New("the repository does not exist")
 	ErrPassword     = errors.New("the password does not open the repository")
 	ErrLocked       = errors.New("another program has locked the repository; its lock expires 30 minutes after that has died")
-	ErrDamaged      = errors.New("the repository is damaged; 'restic check --read-data' says how to repair it")
+	ErrDamaged      = errcode.Damaged.Mark(errors.New("the repository is damaged; 'restic check --read-data' says how to repair it"))
 	ErrIncomplete   = errors.New("some files could not be read")
 	// ErrInconsistent is the verdict of a check that has run.
 	ErrInconsistent = errors.New("restic has found errors")
@@ -32,6 +34,12 @@ var (
 	ErrAppendOnly = errors.New("the destination refuses to delete files")
 	// ErrNoConfig is from `restic init`, after an earlier one was interrupted, or the repository has lost that file.
 	ErrNoConfig = errors.New("the repository has files, but no file config")
+)
+
+// The failures for which restic has only words. They stay on the node.
+const (
+	UnknownFlag errcode.Code = "restic-unknown-flag" // this version lacks an option
+	NoSuchPath  errcode.Code = "restic-no-such-path" // in a snapshot
 )
 
 // ErrorOfCode returns nil unless an exit code says by itself what has failed.
@@ -249,10 +257,12 @@ func (c *Complaints) Explain(verb string, code int) error {
 	case lacksConfig && (isAboutAbsence(text) || strings.Contains(text, "no such file")):
 		return ErrNoRepository
 	}
-	return fmt.Errorf("restic %s has exited with code %d: %s", verb, code, text)
-}
-
-// IsUnknownFlag reports whether a run has failed because this version of restic lacks an option. It has no exit code for that.
-func IsUnknownFlag(err error) bool {
-	return err != nil && strings.Contains(err.Error(), "unknown flag: ")
+	err := fmt.Errorf("restic %s has exited with code %d: %s", verb, code, text)
+	switch {
+	case strings.Contains(text, "unknown flag: "):
+		return UnknownFlag.Mark(err)
+	case strings.HasSuffix(text, ": not found"):
+		return NoSuchPath.Mark(err)
+	}
+	return err
 }

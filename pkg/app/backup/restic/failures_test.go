@@ -9,6 +9,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/corebox-os/corebox/pkg/app/runs"
+	"github.com/corebox-os/corebox/pkg/model/errcode"
 )
 
 func TestOnlyFilesThatAreGoneMayBeMissing(t *testing.T) {
@@ -105,5 +106,19 @@ func TestALockNamesItsHost(t *testing.T) {
 		locked, isLocked := errors.AsType[*LockedError](explain("backup", code, stderr))
 		require.True(t, isLocked, code)
 		require.Equal(t, "node1-0123abcd", locked.Host)
+	}
+}
+
+func TestWordsWithoutAnExitCodeBecomeCodes(t *testing.T) {
+	for line, want := range map[string]errcode.Code{
+		"unknown flag: --sparse":                UnknownFlag,
+		"Fatal: path data/x: not found":         NoSuchPath,
+		"Fatal: ciphertext verification failed": errcode.Damaged,
+		"Fatal: something else":                 errcode.Other,
+	} {
+		var c Complaints
+		_, err := c.Write([]byte(line))
+		require.NoError(t, err)
+		require.Equal(t, want, errcode.Of(c.Explain("cat", 1)), line)
 	}
 }

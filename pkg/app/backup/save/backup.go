@@ -24,6 +24,7 @@ import (
 	"github.com/corebox-os/corebox/pkg/app/backup/treecopy"
 	"github.com/corebox-os/corebox/pkg/app/reconcile/state"
 	"github.com/corebox-os/corebox/pkg/app/runs"
+	"github.com/corebox-os/corebox/pkg/model/errcode"
 	"github.com/corebox-os/corebox/pkg/model/project"
 )
 
@@ -182,7 +183,7 @@ func (b *backup) prepare(ctx context.Context, o *operation.Operation, run *backu
 	if err != nil {
 		return err
 	}
-	b.isSuspect = strings.Contains(b.last.Failure, restic.ErrDamaged.Error())
+	b.isSuspect = errors.Is(b.last.Code.Received(b.last.Failure), errcode.Damaged)
 	_, isNew := request.Settings[b.repo.Service.Name]
 	b.mayCreate = isNew || request.By == transfer.ByOperator || !b.repo.WasUsed(b.last) && !b.wasUsedByOthers(ctx)
 	return run.attach(ctx, b)
@@ -233,16 +234,17 @@ func saveTogether(ctx context.Context, o *operation.Operation, all []*backup, re
 // chooseSeries returns the tag of the snapshot's series, and sets the warning that goes with it.
 func (b *backup) chooseSeries(request transfer.Backup) string {
 	if b.capture.lack != nil {
-		b.saved.Warning = b.capture.lack.Error()
+		b.saved.Warning, b.saved.WarningCode = b.capture.lack.Error(), errcode.Other
 		return transfer.StateTag + transfer.Partial
 	}
 	if warning := b.checkShrinkage(); warning != "" && !request.AcceptsSize {
-		b.saved.Warning = warning
+		b.saved.Warning, b.saved.WarningCode = warning, errcode.Shrunk
 		return transfer.StateTag + transfer.Shrunk
 	}
 	if b.taken.failure != nil {
 		const format = "its files are saved, but its dump has failed, so they may have damaged pages, and the snapshots with dumps all stay: %v; the client's messages are in the output of 'appctl backup -p %s %s'"
 		b.saved.Warning = b.repo.Redact(fmt.Sprintf(format, b.taken.failure, b.op.Local.Group, b.repo.Service.Name))
+		b.saved.WarningCode = errcode.Other
 		return transfer.StateTag + transfer.Undumped
 	}
 	return transfer.ByTag + request.By

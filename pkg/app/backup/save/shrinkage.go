@@ -9,7 +9,6 @@ import (
 	"github.com/corebox-os/corebox/pkg/app/backup/internal/locate"
 	"github.com/corebox-os/corebox/pkg/app/backup/internal/policy"
 	"github.com/corebox-os/corebox/pkg/app/backup/transfer"
-	"github.com/corebox-os/corebox/pkg/app/runs"
 )
 
 // This file measures the data for policy.Sizes, and warns of a loss.
@@ -50,7 +49,7 @@ func (b *backup) storedIn(l locate.Location, source string) int64 {
 
 // checkShrinkage returns the warning about data that has shrunk, or "".
 func (b *backup) checkShrinkage() string {
-	const format = runs.Shrinkage + " to less than half of %s, so the earlier snapshots all stay; " +
+	const format = "the data has shrunk to less than half of %s, so the earlier snapshots all stay; " +
 		"first look at the application's data, because a restore replaces all that was written since; " +
 		"if nothing is missing, agree with 'appctl backup -p %s %s --accept-size'; " +
 		"if data is lost, bring back only this service's with 'appctl restore -p %[2]s %[3]s --snapshot %.8[4]s', " +

@@ -3,22 +3,21 @@ package savedcluster
 import (
 	"time"
 
+	"github.com/corebox-os/corebox/pkg/model/errcode"
 	"github.com/corebox-os/corebox/pkg/model/layout"
 )
 
 // Records + NODE is the Record of a replica. Only operators read it.
 const Records = layout.Secrets + "saved/"
 
-// RepairAdvice is in the Failure of a save into a repository that has lost files. Only an owner who was told so gets a repair.
-const RepairAdvice = "setting the destination again with 'appctl backups DESTINATION' repairs it"
-
 // A Record says how a replica has last saved the cluster.
 type Record struct {
 	// Setting is the store's revision of the setting for backups that the last attempt has used.
-	Setting  int64     `json:"setting"`
-	Tried    time.Time `json:"tried"`
-	Failure  string    `json:"failure,omitempty"`
-	Failures int       `json:"failures,omitempty"` // in a row
+	Setting  int64        `json:"setting"`
+	Tried    time.Time    `json:"tried"`
+	Failure  string       `json:"failure,omitempty"`
+	Code     errcode.Code `json:"code,omitempty"`     // of Failure
+	Failures int          `json:"failures,omitempty"` // in a row
 	// LacksDirectory says that the destination is a directory which the node does not have.
 	LacksDirectory bool `json:"lacksDirectory,omitempty"`
 

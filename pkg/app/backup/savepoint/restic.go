@@ -89,7 +89,7 @@ func restore(group string, from source, names []string, target string, run func(
 	}
 	for _, options := range [][]string{{"--sparse", "--overwrite=if-newer"}, {"--sparse"}, nil} {
 		err = run(slices.Concat(args, options))
-		if !restic.IsUnknownFlag(err) {
+		if !errors.Is(err, restic.UnknownFlag) {
 			break
 		}
 	}

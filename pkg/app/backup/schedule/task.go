@@ -20,6 +20,7 @@ import (
 	"github.com/corebox-os/corebox/pkg/box/projectdir"
 	"github.com/corebox-os/corebox/pkg/box/rehearsal"
 	"github.com/corebox-os/corebox/pkg/cluster/local"
+	"github.com/corebox-os/corebox/pkg/model/errcode"
 	"github.com/corebox-os/corebox/pkg/model/project"
 )
 
@@ -192,6 +193,7 @@ func (t *Task) Record(ctx context.Context, failure error, also func(*runs.Record
 	}
 	return t.Update(context.WithoutCancel(ctx), t.Store, t.NodeName, func(r runs.Record) runs.Record {
 		also(&r)
+		r.Code = errcode.Of(failure)
 		return r.End(text, time.Now())
 	})
 }

@@ -13,6 +13,7 @@ import (
 	"github.com/corebox-os/corebox/pkg/app/backup/savedcluster"
 	"github.com/corebox-os/corebox/pkg/app/backup/transfer"
 	"github.com/corebox-os/corebox/pkg/box/projectdir"
+	"github.com/corebox-os/corebox/pkg/model/errcode"
 )
 
 // clusterRepository belongs to no project, so it has no journal and no cache.
@@ -57,7 +58,7 @@ func (s *session) saveCluster(ctx context.Context, request *transfer.ClusterSave
 	}
 	reply, err = clusterrepo.BackUp(ctx, r, cluster, *request)
 	if err != nil {
-		reply.Failures = map[string]string{savedcluster.Tag: r.Redact(err.Error())}
+		reply.Failures, reply.Code = map[string]string{savedcluster.Tag: r.Redact(err.Error())}, errcode.Of(err)
 	}
 	return reply, nil
 }

@@ -27,6 +27,7 @@ import (
 	"github.com/corebox-os/corebox/pkg/box/projectdir"
 	"github.com/corebox-os/corebox/pkg/box/rehearsal"
 	"github.com/corebox-os/corebox/pkg/cluster/local"
+	"github.com/corebox-os/corebox/pkg/model/errcode"
 	"github.com/corebox-os/corebox/pkg/model/project"
 )
 
@@ -146,7 +147,7 @@ func (s *session) handle(ctx context.Context, r transfer.Request, stream *transf
 		err = fmt.Errorf("this release cannot %s", r.Verb)
 	}
 	if err != nil {
-		return reply, errors.New(operation.RedactOf(s.local, s.services, err.Error()))
+		return reply, errcode.Of(err).Received(operation.RedactOf(s.local, s.services, err.Error()))
 	}
 	return reply, nil
 }

@@ -8,6 +8,8 @@ import (
 	"io"
 	"sync"
 	"time"
+
+	"github.com/corebox-os/corebox/pkg/model/errcode"
 )
 
 // heartbeat is how often a node says that it is still there. That also tells it when the client is not.
@@ -15,8 +17,9 @@ const heartbeat = time.Second
 
 // A Stream is the node's end. It reads and writes the data of the passes.
 type Stream struct {
-	wire   *wire
-	unread []byte
+	wire       *wire
+	unread     []byte
+	takesCodes bool
 }
 
 // Notef shows the operator a line.
@@ -66,8 +69,12 @@ func Serve(ctx context.Context, in io.Reader, out io.Writer, handle Handler, end
 			}
 		}
 	})
-	err := serve(ctx, &Stream{wire: w}, handle)
-	_ = w.send(failure, []byte(err.Error())) // the client may have left
+	stream := &Stream{wire: w}
+	err := serve(ctx, stream, handle)
+	if stream.takesCodes {
+		_ = w.send(failureCode, []byte(errcode.Of(err))) // the client may have left
+	}
+	_ = w.send(failure, []byte(err.Error())) // likewise
 	end()
 	_, _ = io.Copy(io.Discard, in) // closing with unread data could take the error with it
 }
@@ -82,6 +89,7 @@ func serve(ctx context.Context, s *Stream, handle Handler) error {
 		if f.kind != request || json.Unmarshal(f.payload, &r) != nil {
 			return errors.New("expected a request")
 		}
+		s.takesCodes = r.TakesCodes
 		result, err := handle(ctx, r, s)
 		if err != nil {
 			return err

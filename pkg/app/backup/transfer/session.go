@@ -1,13 +1,15 @@
 package transfer
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
-	"errors"
 	"fmt"
 	"io"
 	"sync"
 	"time"
+
+	"github.com/corebox-os/corebox/pkg/model/errcode"
 )
 
 // silence is how long a node may miss its heartbeat.
@@ -57,6 +59,7 @@ func (c *Client) Open(node string, conn io.ReadWriteCloser) *Session {
 func (s *Session) failWith(err error) { s.client.fail(fmt.Errorf("%s: %w", s.node, err)) }
 
 func (s *Session) read() error {
+	var code errcode.Code
 	for {
 		limit := time.AfterFunc(silence, func() { s.failWith(fmt.Errorf("no response for %v", silence)) })
 		f, err := s.wire.receive()
@@ -64,8 +67,10 @@ func (s *Session) read() error {
 		switch {
 		case err != nil:
 			return fmt.Errorf("lost the connection: %w", err)
+		case f.kind == failureCode:
+			code = errcode.Code(f.payload)
 		case f.kind == failure:
-			return errors.New(string(f.payload))
+			return code.Received(cmp.Or(string(f.payload), "it has failed"))
 		case f.kind == note:
 			s.client.noting.Lock()
 			s.client.note(s.node, string(f.payload))
@@ -82,6 +87,11 @@ func (s *Session) read() error {
 
 // send leaves an error to read, which knows the cause.
 func (s *Session) send(k kind, payload []byte) { _ = s.wire.send(k, payload) }
+
+func (s *Session) request(r Request) {
+	r.TakesCodes = true
+	s.send(request, encode(r))
+}
 
 // await returns the next reply, and passes on the data that comes before it.
 func (s *Session) await(forward func([]byte)) (r Reply, err error) {
@@ -104,21 +114,21 @@ func (s *Session) await(forward func([]byte)) (r Reply, err error) {
 
 // Call makes a request that has no stream.
 func (s *Session) Call(r Request) (Reply, error) {
-	s.send(request, encode(r))
+	s.request(r)
 	return s.await(nil)
 }
 
 // Download makes a request, and passes on its stream.
 func (s *Session) Download(r Request, each func([]byte)) (Reply, error) {
-	s.send(request, encode(r))
+	s.request(r)
 	return s.await(each)
 }
 
 // CopyTo relays one pass, and returns when the other node has it on its disk. progress gets the bytes so far.
 func (s *Session) CopyTo(to *Session, progress func(bytes int64)) (bytes int64, err error) {
 	defer context.AfterFunc(to.client.ctx, func() { s.client.fail(context.Cause(to.client.ctx)) })() // it may have another client
-	to.send(request, encode(Request{Verb: Receive}))
-	s.send(request, encode(Request{Verb: Send}))
+	to.request(Request{Verb: Receive})
+	s.request(Request{Verb: Send})
 	_, err = s.await(func(payload []byte) {
 		to.send(data, payload)
 		bytes += int64(len(payload))

@@ -17,6 +17,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/corebox-os/corebox/pkg/model/errcode"
 	"github.com/corebox-os/corebox/pkg/model/project"
 )
 
@@ -78,6 +79,9 @@ const (
 
 // A Request is from the client.
 type Request struct {
+	// TakesCodes is set by Session. A client of version.Previous would fail at the frame for a code.
+	TakesCodes bool `json:",omitempty"`
+
 	Verb     Verb
 	Services []project.Service `json:",omitempty"`
 	Mounts   []Mount           `json:",omitempty"`
@@ -149,6 +153,7 @@ type Reply struct {
 
 	Definition *Definition       `json:",omitempty"`
 	Failures   map[string]string `json:",omitempty"` // by service
+	Code       errcode.Code      `json:",omitempty"` // of the one failure of SaveCluster
 	Skipped    map[string]string `json:",omitempty"` // by service, why it would have to be stopped
 	Warnings   []string          `json:",omitempty"`
 	IsStandby  bool              `json:",omitempty"`
@@ -193,6 +198,7 @@ const (
 	note    // a line for the operator
 	data
 	alive
+	failureCode // comes before failure, for a Request with TakesCodes
 )
 
 // maxFrame has room for all services of a project, each with the 4 MiB of files that travel in its definition, or with the

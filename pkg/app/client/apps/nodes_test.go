@@ -451,7 +451,7 @@ func (s *session) serve(ctx context.Context, r transfer.Request) (reply transfer
 	case transfer.Fetch:
 		s.fetches = append(s.fetches, r)
 		if s.loadsFail {
-			return reply, transfer.BlameSnapshot(errors.New("the dump does not load"))
+			return reply, errcode.BadSnapshot.Mark(errors.New("the dump does not load"))
 		}
 		if r.Services[0].Name != "db" {
 			break

@@ -2,6 +2,7 @@ package apps
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"maps"
 	"slices"
@@ -16,6 +17,7 @@ import (
 	"github.com/corebox-os/corebox/pkg/app/client/succession"
 	"github.com/corebox-os/corebox/pkg/app/rollout"
 	"github.com/corebox-os/corebox/pkg/box/datarecord"
+	"github.com/corebox-os/corebox/pkg/model/errcode"
 )
 
 // This file takes the groups of a recovery, each through the plan of any other verb.
@@ -54,8 +56,7 @@ func (p *Procedure) restoreGroup(ctx context.Context, step succession.Step) erro
 		return err
 	}
 	err = c.Run(ctx, change)
-	isAboutDisk := err != nil && strings.Contains(err.Error(), "--without-disk") // a node sends only a text
-	if err != nil && !isAboutDisk && len(g.Sources) > 0 && c.groups().Refresh(ctx) == nil && !p.readGroupState(g.Name).IsBack() {
+	if err != nil && !errors.Is(err, errcode.NoDisk) && len(g.Sources) > 0 && c.groups().Refresh(ctx) == nil && !p.readGroupState(g.Name).IsBack() {
 		return fmt.Errorf("%w; this command tries again when you repeat it, and takes another snapshot of the data with --data-from ID", err)
 	}
 	return err

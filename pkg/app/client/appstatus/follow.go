@@ -60,7 +60,7 @@ func (r *Reader) Follow(ctx context.Context, name string, replacesData bool, say
 
 func describeProgress(v project.Vitals) string {
 	switch {
-	case v.State == project.Starting, v.Problem != "" && len(v.Containers) < v.Wanted, v.Problem == "has not started":
+	case v.State == project.Starting, v.Problem != "" && len(v.Containers) < v.Wanted, v.Problem == project.NotStarted:
 		return judge.Starting
 	case v.Wanted == 0 && v.Running > 0:
 		return "stopping"

@@ -3,14 +3,15 @@ package catalog
 import (
 	"cmp"
 	"context"
+	"errors"
 	"slices"
 	"sync"
 
 	"go.etcd.io/etcd/api/v3/mvccpb"
 	clientv3 "go.etcd.io/etcd/client/v3"
 
-	"github.com/corebox-os/corebox/pkg/app/store/gateway"
 	"github.com/corebox-os/corebox/pkg/app/store/keys"
+	"github.com/corebox-os/corebox/pkg/model/errcode"
 )
 
 // A memo reads documents and definitions only once. Their keys are digests of their values, so they never go stale.
@@ -87,7 +88,7 @@ func (m *memo) readsOf(wanted []string) (ops []clientv3.Op) {
 
 func (m *memo) read(ctx context.Context, ops []clientv3.Op) error {
 	reply, err := keys.ReadLarge(ctx, m.KV, ops...)
-	if half := len(ops) / 2; half > 0 && gateway.IsTooLarge(err) {
+	if half := len(ops) / 2; half > 0 && errors.Is(err, errcode.TooLarge) {
 		if err := m.read(ctx, ops[:half]); err != nil {
 			return err
 		}

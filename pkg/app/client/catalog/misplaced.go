@@ -84,7 +84,8 @@ func checkNoStrayOptions(name string, text []byte, mayHaveComment bool) error {
 	if stray == 0 {
 		return nil
 	}
-	return fmt.Errorf("%s:%d: this looks like the group's options, but would be ignored; %s, not indented, in the config or in a Quadlet file", name, stray, optionsHint)
+	const message = "this looks like the group's options, but would be ignored; " + optionsHint + ", not indented, in the config or in a Quadlet file"
+	return fmt.Errorf("%s:%d: %w", name, stray, optionsError{stray, message})
 }
 
 // checkNoCommentedOptions is for a Compose project that has no selector.

@@ -2,6 +2,7 @@ package catalog
 
 import (
 	"bytes"
+	"cmp"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -11,8 +12,6 @@ import (
 	"path/filepath"
 	"regexp"
 	"slices"
-	"strconv"
-	"strings"
 	"sync"
 
 	"go.yaml.in/yaml/v3"
@@ -28,6 +27,14 @@ import (
 var optionsComment = sync.OnceValue(func() *regexp.Regexp { return regexp.MustCompile(`(?mi)^#[ \t]*x-corebox[ \t]*:(.*)$`) })
 
 const optionsHint = `write one line such as '# x-corebox: {selector: "role=web,zone=a", parallel: 2, timeout: 5m, settle: 5s}'`
+
+// An optionsError follows the name of its file. Its line is 0 for the x-corebox comment.
+type optionsError struct {
+	line int
+	text string
+}
+
+func (e optionsError) Error() string { return e.text }
 
 // commentedOptions returns the options of a config, or of the Quadlet files that it was made from.
 func commentedOptions(path string, d provision.Document) (o project.Options, err error) {
@@ -56,7 +63,7 @@ func commentedOptions(path string, d provision.Document) (o project.Options, err
 		err = errors.New("there is more than one")
 	}
 	if err != nil {
-		return o, fmt.Errorf("%s: invalid x-corebox comment: %w; %s", d.Name, err, optionsHint)
+		return o, fmt.Errorf("%s: %w", d.Name, optionsError{text: fmt.Sprintf("invalid x-corebox comment: %v; %s", err, optionsHint)})
 	}
 	return o, nil
 }
@@ -68,14 +75,14 @@ func CheckOptions(d provision.Document, report *document.Report) {
 		return
 	}
 	at := document.Start(d.Name)
-	place, message, _ := strings.Cut(strings.TrimPrefix(err.Error(), d.Name), ": ")
+	found, _ := errors.AsType[optionsError](err)
 	text := document.Normalize(d.Text)
-	if line, err := strconv.Atoi(strings.TrimPrefix(place, ":")); err == nil {
-		at.Line = line
+	if found.line > 0 {
+		at.Line = found.line
 	} else if span := optionsComment().FindIndex(text); span != nil {
 		at.Line += bytes.Count(text[:span[0]], []byte("\n"))
 	}
-	report.Errorf(at, "%s", message)
+	report.Errorf(at, "%s", cmp.Or(found.text, err.Error()))
 }
 
 // checkPlacesOfOptions looks at a config, or at the Quadlet files that it was made from.

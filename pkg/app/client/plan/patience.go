@@ -1,10 +1,10 @@
 package plan
 
 import (
-	"strings"
 	"time"
 
 	"github.com/corebox-os/corebox/pkg/app/rollout"
+	"github.com/corebox-os/corebox/pkg/model/errcode"
 	"github.com/corebox-os/corebox/pkg/model/project"
 )
 
@@ -35,16 +35,16 @@ const (
 	Data
 )
 
-// CulpritOf takes the reason why the restored services do not work, and whether all their time has passed.
-func CulpritOf(reason string, isOverdue bool) Culprit {
+// CulpritOf takes the code of the reason why the restored services do not work, and whether all their time has passed.
+func CulpritOf(reason errcode.Code, isOverdue bool) Culprit {
 	switch {
-	case strings.Contains(reason, "out of memory"):
+	case reason == errcode.OutOfMemory:
 		return Circumstances
-	case strings.Contains(reason, "keeps restarting"), strings.Contains(reason, "has exited"): // more time does not help
+	case reason == errcode.Crashed: // more time does not help
 		return Data
-	case isOverdue, strings.Contains(reason, " in time"):
+	case isOverdue:
 		return Time
-	case strings.Contains(reason, "is unhealthy"), strings.Contains(reason, "has failed (exit code"):
+	case reason == errcode.Unhealthy:
 		return Data
 	}
 	return Circumstances

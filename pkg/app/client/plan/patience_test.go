@@ -7,6 +7,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/corebox-os/corebox/pkg/app/rollout"
+	"github.com/corebox-os/corebox/pkg/model/errcode"
 	"github.com/corebox-os/corebox/pkg/model/project"
 )
 
@@ -30,18 +31,13 @@ func TestARestoreGetsTheTimeThatItsServiceNeeds(t *testing.T) {
 }
 
 func TestWhatAFailedRestoreBlames(t *testing.T) {
-	for reason, want := range map[string]Culprit{
-		"service db has exited with code 1":                                                   Data,
-		"not healthy in time: service db keeps restarting: it has exited with code 1":         Data,
-		"service db is unhealthy: no such table":                                              Data,
-		"not healthy in time: service db is unhealthy":                                        Time,
-		"service db has not passed its health check in time":                                  Time,
-		"service db has exited with code 137, and one of its processes had run out of memory": Circumstances,
-		"service db " + project.CannotStart + ": the port is in use":                          Circumstances,
-		"cannot get the image of service db":                                                  Circumstances,
+	for reason, want := range map[errcode.Code][2]Culprit{
+		errcode.Crashed:     {Data, Data},
+		errcode.Unhealthy:   {Data, Time},
+		errcode.OutOfMemory: {Circumstances, Circumstances},
+		errcode.Other:       {Circumstances, Time},
 	} {
-		require.Equal(t, want, CulpritOf(reason, false), reason)
+		require.Equal(t, want, [2]Culprit{CulpritOf(reason, false), CulpritOf(reason, true)}, reason)
 	}
-	require.Equal(t, Time, CulpritOf("service db is unhealthy", true))
 	require.Empty(t, MoreTime(time.Hour))
 }

@@ -1,11 +1,10 @@
 package plan
 
 import (
-	"regexp"
 	"slices"
-	"strings"
 
 	"github.com/corebox-os/corebox/pkg/app/rollout"
+	"github.com/corebox-os/corebox/pkg/model/errcode"
 	"github.com/corebox-os/corebox/pkg/model/project"
 )
 
@@ -68,17 +67,10 @@ type Salvage struct {
 	Entries []project.Entry // each after the services that it depends on
 }
 
-// failedService finds the name in the reason of a node, which every release writes as "service NAME ...".
-// A stored rollout.Failure has no field for it.
-var failedService = regexp.MustCompile(`service ([\w.-]+)`)
-
 // Next returns the services to stop in the next rollout, given the stopped services and the failure of the last rollout.
 // It returns nil if another rollout would be the same.
 func (s Salvage) Next(stopped []string, failure *rollout.Failure) (names []string) {
-	var failed string
-	if failure != nil {
-		failed = strings.TrimPrefix(failedService.FindString(failure.Reason), "service ")
-	}
+	failed := errcode.CauseOf(failure.Err()).Service
 	for _, e := range s.Entries {
 		if e.Name == failed || overlaps(e.After, names) || slices.Contains(stopped, e.Name) {
 			names = append(names, e.Name)

@@ -6,6 +6,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/corebox-os/corebox/pkg/app/rollout"
+	"github.com/corebox-os/corebox/pkg/model/errcode"
 	"github.com/corebox-os/corebox/pkg/model/project"
 )
 
@@ -38,7 +39,7 @@ func TestASalvageStopsWhatFailsAndItsDependents(t *testing.T) {
 		return e
 	}
 	failure := func(service string) *rollout.Failure {
-		return &rollout.Failure{Reason: "service " + service + " keeps restarting"}
+		return &rollout.Failure{Reason: "it has failed", Cause: errcode.Cause{Code: errcode.Other, Service: service}}
 	}
 	s := Salvage{Entries: []project.Entry{entry("db"), entry("web", "db"), entry("cache")}}
 	require.Equal(t, []string{"web"}, s.Next(nil, failure("web")))

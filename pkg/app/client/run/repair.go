@@ -15,6 +15,7 @@ import (
 	"github.com/corebox-os/corebox/pkg/app/store/records"
 	"github.com/corebox-os/corebox/pkg/base/clock"
 	"github.com/corebox-os/corebox/pkg/cluster/registry"
+	"github.com/corebox-os/corebox/pkg/model/errcode"
 )
 
 const (
@@ -53,17 +54,21 @@ func (r Runner) repair(ctx context.Context, name string, limit time.Duration) er
 			continue
 		}
 		for _, lock := range idle {
-			failures = append(failures, "no node runs the services of the lock "+lock+"; see 'nodectl locks'")
+			failures = append(failures, fmt.Errorf("no node runs the services of the lock %s; see 'nodectl locks'", lock))
 		}
 		if len(failures) == 0 {
 			return nil
 		}
-		return plan.Listing("not all of "+r.groups().Words.Subject(name)+" runs", slices.Sorted(slices.Values(failures)))
+		var lines []string
+		for _, failure := range failures {
+			lines = append(lines, failure.Error())
+		}
+		return errcode.Of(failures[0]).Mark(plan.Listing("not all of "+r.groups().Words.Subject(name)+" runs", slices.Sorted(slices.Values(lines))))
 	}
 }
 
 // repairOnce also returns the locks whose services run nowhere.
-func (r Runner) repairOnce(ctx context.Context, name string, limit time.Duration) (failures, idle []string, err error) {
+func (r Runner) repairOnce(ctx context.Context, name string, limit time.Duration) (failures []error, idle []string, err error) {
 	snapshot, err := records.Snapshot(ctx, r.Status.Store, false)
 	if err != nil {
 		return nil, nil, err
@@ -95,7 +100,7 @@ func (r Runner) repairOnce(ctx context.Context, name string, limit time.Duration
 		}
 		for _, v := range response.Values {
 			if v.Problem != "" {
-				failures = append(failures, response.Node+": "+v.Problem)
+				failures = append(failures, fmt.Errorf("%s: %w", response.Node, v.Err()))
 			}
 			for _, note := range v.Notes {
 				r.warnf("%s: %s", response.Node, note)

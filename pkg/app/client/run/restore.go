@@ -2,9 +2,9 @@ package run
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"slices"
-	"strings"
 	"time"
 
 	"github.com/dustin/go-humanize/english"
@@ -16,6 +16,7 @@ import (
 	"github.com/corebox-os/corebox/pkg/app/client/plan"
 	"github.com/corebox-os/corebox/pkg/app/rollout"
 	"github.com/corebox-os/corebox/pkg/app/runs"
+	"github.com/corebox-os/corebox/pkg/model/errcode"
 	"github.com/corebox-os/corebox/pkg/model/project"
 )
 
@@ -102,9 +103,9 @@ func (r *restore) request(ctx context.Context, client *transfer.Client, sessions
 		}
 		advice := ""
 		switch {
-		case transfer.BlamesSnapshot(err):
+		case errors.Is(err, errcode.BadSnapshot):
 			advice = r.otherWays(a.Service)
-		case strings.Contains(err.Error(), "cannot get the image"): // an earlier snapshot would need an image as old
+		case errors.Is(err, errcode.NoImage): // an earlier snapshot would need an image as old
 			advice = r.otherWays()
 		}
 		return fmt.Errorf("cannot restore service %s, so nothing has changed: %w%s", a.Service, err, advice)
@@ -129,7 +130,7 @@ func (r *restore) stage(ctx context.Context, sessions map[string]*transfer.Sessi
 // adviseOn continues the error of a restore whose services have not worked.
 func (r *restore) adviseOn(failure error) string {
 	had := r.stored.Allowance()
-	switch plan.CulpritOf(failure.Error(), time.Since(r.storedAt) >= had) {
+	switch plan.CulpritOf(errcode.Of(failure), time.Since(r.storedAt) >= had) {
 	case plan.Time:
 		return plan.MoreTime(had)
 	case plan.Data:

@@ -20,6 +20,7 @@ import (
 	"github.com/corebox-os/corebox/pkg/app/store/records"
 	"github.com/corebox-os/corebox/pkg/base/clock"
 	"github.com/corebox-os/corebox/pkg/cluster/registry"
+	"github.com/corebox-os/corebox/pkg/model/errcode"
 	"github.com/corebox-os/corebox/pkg/model/project"
 )
 
@@ -219,7 +220,7 @@ func (r Runner) follow(ctx context.Context, name string, revision int, isUnchang
 		advice = r.printLastOutput(ctx, status, failed[0])
 	}
 	if status.HasFailed() {
-		return "", errors.New(name + ": " + status.Summary() + advice)
+		return "", errcode.Of(status.Failure.Err()).Mark(errors.New(name + ": " + status.Summary() + advice))
 	}
 	isCompose := len(status.Target.Services) > 0 // each of whose services needs a node
 	if current, _ := status.Count(); current == 0 || !wasLive || isCompose {

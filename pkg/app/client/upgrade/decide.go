@@ -10,6 +10,7 @@ import (
 	"github.com/corebox-os/corebox/pkg/app/client/nodeapi"
 	"github.com/corebox-os/corebox/pkg/cluster/registry"
 	"github.com/corebox-os/corebox/pkg/disk/esp"
+	"github.com/corebox-os/corebox/pkg/model/errcode"
 	"github.com/corebox-os/corebox/pkg/model/project"
 	"github.com/corebox-os/corebox/pkg/node/slotdir"
 	"github.com/corebox-os/corebox/pkg/update/control"
@@ -107,6 +108,7 @@ const (
 func judge(s control.Status, version string) (outcome, string) {
 	isUnderWay := s.Update != nil && s.Update.Version == version
 	reason, isRejected := s.Rejected[version]
+	waitsFor := errcode.Of(s.ReasonCode.Received(s.Reason))
 	switch {
 	case s.State == control.Trial && !s.Until.IsZero():
 		return working, fmt.Sprintf("checking the health of %s, which must pass by %s or the node falls back: %s", s.Running.Version, s.Until.Format("15:04 MST"), s.Reason)
@@ -114,7 +116,7 @@ func judge(s control.Status, version string) (outcome, string) {
 		return working, "checking the health of " + s.Running.Version
 	case !isUnderWay && s.Running.Version == version:
 		return upgraded, "runs " + version
-	case !isUnderWay && strings.Contains(s.Error, control.ErrDelta.Error()): // a rejection is from an earlier try
+	case !isUnderWay && errors.Is(s.ErrorCode.Received(s.Error), errcode.BadDelta): // a rejection is from an earlier try
 		return failed, s.Error
 	case !isUnderWay && isRejected:
 		return failed, fmt.Sprintf("%s has failed, and the node is back on %s: %s", version, s.Running.Version, reason)
@@ -126,11 +128,11 @@ func judge(s control.Status, version string) (outcome, string) {
 		return working, "writing slot " + s.Other.Name
 	case s.State != control.Waiting:
 		return working, cmp.Or(s.Reason, string(s.State))
-	case strings.Contains(s.Reason, "is halted"), strings.Contains(s.Reason, "was given up"):
+	case waitsFor == errcode.Halted:
 		return failed, s.Reason
-	case s.Reason == "outside the reboot window":
+	case waitsFor == errcode.AwaitsWindow:
 		return staged, fmt.Sprintf("reboots into %s in its window, from %s", version, s.Until.Format("Mon 15:04 MST"))
-	case strings.HasPrefix(s.Reason, version+" starts at the next reboot"):
+	case waitsFor == errcode.AwaitsReboot:
 		return staged, "starts " + version + " when you reboot it"
 	}
 	return working, "waiting: " + s.Reason

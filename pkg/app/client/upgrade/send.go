@@ -2,18 +2,15 @@ package upgrade
 
 import (
 	"context"
+	"errors"
 	"fmt"
-	"strings"
 	"sync"
 
 	"github.com/corebox-os/corebox/pkg/base/progress"
 	"github.com/corebox-os/corebox/pkg/base/size"
+	"github.com/corebox-os/corebox/pkg/model/errcode"
 	"github.com/corebox-os/corebox/pkg/node/slotdir"
-	"github.com/corebox-os/corebox/pkg/update/control"
 )
-
-// noPayload is in the refusal of a delta by a node that no longer runs what it ran at the time of the plan.
-const noPayload = "holds 0 signed payloads"
 
 // take tries a delta first. The whole release follows only if the DELTA has failed, and not the new version.
 func (o Options) take(ctx context.Context, t turn, bundles signer) (outcome, error) {
@@ -24,7 +21,7 @@ func (o Options) take(ctx context.Context, t turn, bundles signer) (outcome, err
 	}
 	if running, found := o.runningSlot(t); found {
 		result, err := o.send(ctx, t, running, bundles)
-		if !isDeltaFailure(err) {
+		if !errors.Is(err, errcode.BadDelta) {
 			return result, err
 		}
 		o.Say(t.node.name() + ": warning: it needs the whole release: " + err.Error())
@@ -40,10 +37,6 @@ func (o Options) runningSlot(t turn) (slotdir.Slot, bool) {
 		}
 	}
 	return slotdir.Slot{}, false
-}
-
-func isDeltaFailure(err error) bool {
-	return err != nil && (strings.Contains(err.Error(), control.ErrDelta.Error()) || strings.Contains(err.Error(), noPayload))
 }
 
 // send gives a node the delta from a slot, or for the zero slot the whole release, and watches the result.

@@ -12,6 +12,7 @@ import (
 
 	"github.com/corebox-os/corebox/pkg/app/client/nodeapi"
 	"github.com/corebox-os/corebox/pkg/base/progress"
+	"github.com/corebox-os/corebox/pkg/model/errcode"
 	"github.com/corebox-os/corebox/pkg/node/slotdir"
 	"github.com/corebox-os/corebox/pkg/update/bootdisk/disktest"
 	"github.com/corebox-os/corebox/pkg/update/control"
@@ -128,5 +129,5 @@ func refusalOfDelta(t *testing.T, from slotdir.Slot) error {
 	require.NoError(t, os.WriteFile(dir+"/sent", b.data, 0o600))
 	_, err = release.Download(t.Context(), dir+"/sent", dir, release.DownloadOptions{Root: b.root, Version: "2"})
 	require.Error(t, err)
-	return nodeapi.Failure{Text: err.Error()}.Err()
+	return nodeapi.Failure{Text: "refused", Code: errcode.Of(err)}.Err()
 }

@@ -9,7 +9,6 @@ import (
 	"fmt"
 	"io"
 	"slices"
-	"strings"
 	"time"
 
 	"github.com/corebox-os/corebox/pkg/app/client/nodeapi"
@@ -188,7 +187,7 @@ func (o Options) watch(ctx context.Context, t turn) (outcome, error) {
 		switch {
 		case err == nil:
 			result, text = judge(f.Status, t.target.Version)
-		case strings.Contains(err.Error(), control.ErrNotRunning.Error()): // as at each reboot
+		case errors.Is(err, errcode.NoUpdater): // as at each reboot
 			text = "waiting for updated.service to start"
 		case nodeapi.HasResponded(err):
 			text = "waiting: " + err.Error()
@@ -199,11 +198,12 @@ func (o Options) watch(ctx context.Context, t turn) (outcome, error) {
 		if result == struggling {
 			struggles++
 		}
+		code := errcode.Of(f.Status.ErrorCode.Received(f.Status.Error))
 		switch {
 		case result == failed:
-			return failed, errors.New(text)
+			return failed, code.Mark(errors.New(text))
 		case struggles > maxStruggles:
-			return failed, errors.New(text + "; " + leftRunning)
+			return failed, code.Mark(errors.New(text + "; " + leftRunning))
 		case text == string(control.Preparing): // the updater's word for any brief step, also after the health gate
 			shown = text
 		case text != shown && ctx.Err() == nil:

@@ -215,13 +215,13 @@ func TestANodeThatHasBegun(t *testing.T) {
 
 func TestANodeThatRespondsWithAnError(t *testing.T) {
 	require.Contains(t, upgradeTo2(t, reports(facts{})), "no route; bring it back")
-	for _, err := range []error{nodeapi.Failure{Text: "invalid"}.Err(), nodeapi.Failure{Text: "invalid"}.Err()} {
+	for _, err := range []error{nodeapi.Failure{Text: "invalid"}.Err(), nodeapi.Failure{Text: "invalid", Code: errcode.Other}.Err()} {
 		require.Contains(t, upgradeTo2(t, &scripted{states: []facts{{}}, err: err}), "invalid; correct that")
 		later := &scripted{states: []facts{running("1", underWay(control.Waiting, "")), {}}, err: err}
 		require.Contains(t, upgradeTo2(t, later), "node: waiting: invalid")
 	}
 	rebooting := reports(running("1", underWay(control.Waiting, "")), facts{})
-	rebooting.err = nodeapi.Failure{Text: control.ErrNotRunning.Error()}.Err()
+	rebooting.err = nodeapi.Failure{Text: "down", Code: errcode.Of(control.ErrNotRunning)}.Err()
 	require.Contains(t, upgradeTo2(t, rebooting), "node: waiting for updated.service to start\n")
 }
 

@@ -13,6 +13,7 @@ import (
 	"syscall"
 
 	"github.com/corebox-os/corebox/pkg/app/console"
+	"github.com/corebox-os/corebox/pkg/model/errcode"
 	"github.com/corebox-os/corebox/pkg/model/project"
 	"github.com/corebox-os/corebox/pkg/node/helpercall"
 )
@@ -90,7 +91,7 @@ func (c *copier) relayReports(notes io.Writer) (failure error) {
 			_, _ = io.WriteString(notes, note+"\n") // the client may have left
 		}
 		if v.Problem != "" {
-			failure = errors.New(v.Problem)
+			failure = v.Err()
 		}
 	}
 }
@@ -111,7 +112,7 @@ func ServeCopy(ctx context.Context, argument string, run func(context.Context, C
 		_ = json.NewEncoder(reports).Encode(project.Verdict{Notes: []string{fmt.Sprintf(format, args...)}}) // noded may have gone
 	}
 	if err := run(ctx, request, os.Stdin, out, notef); err != nil {
-		return json.NewEncoder(reports).Encode(project.Verdict{Problem: err.Error()})
+		return json.NewEncoder(reports).Encode(project.Verdict{Problem: err.Error(), Cause: errcode.CauseOf(err)})
 	}
 	return nil
 }

@@ -119,16 +119,16 @@ func (f *follower) step(ctx context.Context) error {
 		f.held = nil
 		return f.awaitProjects(ctx, r)
 	}
-	turn, failure := r.Turn, ""
+	turn, outcome := r.Turn, Reply{}
 	if turn != nil && !turn.Cancelled {
 		f.held = nil
-		failure, err = f.take(ctx, *turn)
+		outcome, err = f.take(ctx, *turn)
 		if err != nil {
 			return err
 		}
 	}
 	if f.held == nil {
-		last := Request{Verb: Revert, Reason: failure, Resume: true}
+		last := Request{Verb: Revert, Reason: outcome.Failure, Resume: true}
 		if turn != nil {
 			last.Trial = provision.Trial{ID: turn.ID, Timeout: turn.Reach()}
 		}
@@ -144,7 +144,7 @@ func (f *follower) step(ctx context.Context) error {
 		}
 	}
 	if turn != nil {
-		f.logEnd(*turn, failure)
+		f.logEnd(*turn, outcome.Failure)
 		r, err = f.read(ctx)
 		if err != nil || !r.has(*turn) {
 			return err
@@ -152,7 +152,7 @@ func (f *follower) step(ctx context.Context) error {
 	} else if r.reports(f.held) {
 		return mirror.Await(ctx, f.store, r.at, f.key())
 	}
-	return f.write(ctx, r, r.End(f.node, f.held, failure))
+	return f.write(ctx, r, r.End(f.node, f.held, outcome.Failure, outcome.Cause))
 }
 
 func (f *follower) logEnd(turn rollout.Turn, failure string) {
@@ -168,7 +168,7 @@ func (f *follower) logEnd(turn rollout.Turn, failure string) {
 const withdrawn = "the rollout was halted or superseded"
 
 // take tries the turn's documents and confirms them. If it returns a failure, the caller reverts.
-func (f *follower) take(ctx context.Context, turn rollout.Turn) (failure string, err error) {
+func (f *follower) take(ctx context.Context, turn rollout.Turn) (_ Reply, err error) {
 	turn.IsTransaction = false // the trial gets the time that was granted
 	trial := provision.Trial{ID: turn.ID, Timeout: turn.Timeout, Settle: turn.Settle, Restore: turn.Restore, Expiry: turn.Deadline() - 5*time.Second}
 	for _, group := range slices.Sorted(maps.Keys(turn.Moves)) {
@@ -176,23 +176,23 @@ func (f *follower) take(ctx context.Context, turn rollout.Turn) (failure string,
 		if d.Digest != "" {
 			d.Text, err = f.fetch(ctx, group, turn.Moves[group].Assignment)
 			if err != nil {
-				return "", err
+				return Reply{}, err
 			} else if d.Text == nil {
-				return "the store has no such config of group " + group, nil
+				return Reply{Failure: "the store has no such config of group " + group}, nil
 			}
 		}
 		trial.Documents = append(trial.Documents, d)
 	}
 	limits, err := f.limitsOf(ctx, turn)
 	if err != nil {
-		return "", err
+		return Reply{}, err
 	}
 	for _, l := range limits {
 		trial.IsTransaction = l.Transaction != project.Transaction{}
 	}
 	if trial.IsTransaction {
 		if err := f.prolong(ctx, turn); err != nil {
-			return "", err
+			return Reply{}, err
 		}
 	}
 	var watcher sync.WaitGroup
@@ -202,17 +202,16 @@ func (f *follower) take(ctx context.Context, turn rollout.Turn) (failure string,
 	tried()
 	watcher.Wait()
 	if reply.IsCommitted {
-		return "", err
+		return Reply{}, err
 	}
 	if err != nil || reply.Failure != "" {
-		return reply.Failure, err
+		return reply, err
 	}
-	failure = f.reach(ctx, turn)
+	failure := f.reach(ctx, turn)
 	if failure != "" || ctx.Err() != nil {
-		return failure, ctx.Err()
+		return Reply{Failure: failure}, ctx.Err()
 	}
-	reply, err = f.machine(ctx, Request{Verb: Confirm, Trial: provision.Trial{ID: turn.ID}})
-	return reply.Failure, err
+	return f.machine(ctx, Request{Verb: Confirm, Trial: provision.Trial{ID: turn.ID}})
 }
 
 // limitsOf returns the value of Request.Limits. A node that catches up after a rollout has no operator who could agree.

@@ -15,6 +15,7 @@ import (
 	"github.com/corebox-os/corebox/pkg/app/store/records"
 	"github.com/corebox-os/corebox/pkg/box/projectdir"
 	"github.com/corebox-os/corebox/pkg/cluster/local"
+	"github.com/corebox-os/corebox/pkg/model/errcode"
 	"github.com/corebox-os/corebox/pkg/model/project"
 	"github.com/corebox-os/corebox/pkg/node/provision"
 )
@@ -45,6 +46,7 @@ type Request struct {
 // A Reply is a Machine's answer.
 type Reply struct {
 	Failure string            `json:"failure,omitempty"`
+	Cause   errcode.Cause     `json:"cause,omitzero"` // of Failure
 	Held    map[string]string `json:"held,omitempty"` // after Revert
 	// IsCommitted says after Try that the node has confirmed this transaction before, and that nothing was tried.
 	IsCommitted bool `json:"isCommitted,omitempty"`
@@ -121,7 +123,7 @@ func Serve(ctx context.Context, node *provision.Node, in io.Reader, out io.Write
 		return fmt.Errorf("unknown verb %q", request.Verb)
 	}
 	if err != nil {
-		reply.Failure = err.Error()
+		reply.Failure, reply.Cause = err.Error(), errcode.CauseOf(err)
 	}
 	return json.NewEncoder(out).Encode(reply)
 }

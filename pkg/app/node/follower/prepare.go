@@ -15,6 +15,7 @@ import (
 	"github.com/corebox-os/corebox/pkg/app/store/records"
 	"github.com/corebox-os/corebox/pkg/app/supply"
 	"github.com/corebox-os/corebox/pkg/box/projectdir"
+	"github.com/corebox-os/corebox/pkg/model/errcode"
 	"github.com/corebox-os/corebox/pkg/model/project"
 	"github.com/corebox-os/corebox/pkg/node/provision"
 )
@@ -32,7 +33,7 @@ func try(ctx context.Context, node *provision.Node, t provision.Trial, limits ma
 	for _, d := range t.Documents {
 		hidden = append(hidden, projectdir.Local{Root: node.Root, Group: d.Group}.Hidden()...)
 	}
-	return errors.New(project.Redact(err.Error(), hidden))
+	return errcode.CauseOf(err).Received(project.Redact(err.Error(), hidden))
 }
 
 // isCommitted reports whether a request repeats a transaction whose report was lost, as in a power cut. Clients may have

@@ -101,23 +101,23 @@ func (f *follower) attempt(ctx context.Context, turn rollout.Turn) (Reply, error
 	if err != nil {
 		return Reply{}, err
 	}
-	var failure string
+	var outcome Reply
 	turn.Cancelled = !r.permits(turn)
 	if !turn.Cancelled {
-		failure, err = f.take(ctx, turn)
+		outcome, err = f.take(ctx, turn)
 		if err != nil {
 			return Reply{}, err
 		}
 	}
-	reply, err := f.machine(ctx, Request{Verb: Revert, Reason: failure, Resume: true, Trial: provision.Trial{ID: turn.ID, Timeout: turn.Reach()}})
+	reply, err := f.machine(ctx, Request{Verb: Revert, Reason: outcome.Failure, Resume: true, Trial: provision.Trial{ID: turn.ID, Timeout: turn.Reach()}})
 	if err != nil {
 		return Reply{}, err
 	}
 	if reply.Failure != "" {
 		return Reply{}, errors.New(reply.Failure)
 	}
-	f.logEnd(turn, failure)
-	reply.Failure = failure
+	f.logEnd(turn, outcome.Failure)
+	reply.Failure, reply.Cause = outcome.Failure, outcome.Cause
 	return reply, nil
 }
 
@@ -143,7 +143,7 @@ func (f *follower) report(ctx context.Context, turn rollout.Turn, outcome Reply)
 			delete(kept, turn.Project)
 		}
 		p.Kept = kept
-		if err := f.write(ctx, r, p.End(f.node, held, outcome.Failure)); !errors.Is(err, errRecordChanged) {
+		if err := f.write(ctx, r, p.End(f.node, held, outcome.Failure, outcome.Cause)); !errors.Is(err, errRecordChanged) {
 			return err
 		}
 	}

@@ -9,6 +9,7 @@ import (
 	"github.com/corebox-os/corebox/pkg/app/supply"
 	"github.com/corebox-os/corebox/pkg/box/projectdir"
 	"github.com/corebox-os/corebox/pkg/cluster/local"
+	"github.com/corebox-os/corebox/pkg/model/errcode"
 	"github.com/corebox-os/corebox/pkg/model/project"
 	"github.com/corebox-os/corebox/pkg/node/helpercall"
 )
@@ -19,7 +20,7 @@ func Repair(ctx context.Context, root local.Root, verb project.Verb, name string
 	noImage := supply.RestoreImages(ctx, l)
 	v, err := helpercall.Run(ctx, l.Root, verb, []string{name}, log)
 	if noImage != nil && v.Problem != "" { // the cause says more than its effect
-		v.Problem = project.Redact(noImage.Error(), l.Hidden())
+		v.Problem, v.Cause = project.Redact(noImage.Error(), l.Hidden()), errcode.CauseOf(noImage)
 	}
 	return v, err
 }

@@ -7,6 +7,7 @@ import (
 	"github.com/corebox-os/corebox/pkg/app/reconcile/spec"
 	"github.com/corebox-os/corebox/pkg/app/reconcile/state"
 	"github.com/corebox-os/corebox/pkg/box/datarecord"
+	"github.com/corebox-os/corebox/pkg/model/errcode"
 )
 
 // A diskGuard keeps the record of each place of data, and keeps a service off a place that lacks its data: because that
@@ -227,7 +228,7 @@ func (g *diskGuard) store(service string, next datarecord.Service) {
 func (g *diskGuard) checkArrivals() error {
 	for _, s := range g.request.Services {
 		if gap := g.gap(s); gap.AwaitsDisk() {
-			return errors.New("service " + s.Name + " " + gap.Text(g.facts.Local.Group, s.Name))
+			return errcode.NoDisk.Mark(errors.New("service " + s.Name + " " + gap.Text(g.facts.Local.Group, s.Name)))
 		}
 	}
 	return nil

@@ -11,6 +11,7 @@ import (
 	"github.com/corebox-os/corebox/pkg/app/reconcile/state"
 	"github.com/corebox-os/corebox/pkg/box/datarecord"
 	"github.com/corebox-os/corebox/pkg/model/condition"
+	"github.com/corebox-os/corebox/pkg/model/errcode"
 	"github.com/corebox-os/corebox/pkg/model/project"
 )
 
@@ -189,6 +190,7 @@ func TestOwedDataIsNotRestoredBelowAMissingDisk(t *testing.T) {
 	f.Preview, f.Services[0].Consent = false, project.Consent{}
 	_, err := Install(f, nil, nil)
 	require.ErrorContains(t, err, "--without-disk /srv/disk")
+	require.ErrorIs(t, err, errcode.NoDisk)
 
 	f.Debts["db"].Places[0].MountPoint = ""
 	_, err = Install(f, nil, nil)

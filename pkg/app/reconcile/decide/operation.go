@@ -7,6 +7,7 @@ import (
 
 	"github.com/corebox-os/corebox/pkg/app/reconcile/spec"
 	"github.com/corebox-os/corebox/pkg/app/reconcile/state"
+	"github.com/corebox-os/corebox/pkg/model/errcode"
 	"github.com/corebox-os/corebox/pkg/model/project"
 )
 
@@ -38,7 +39,7 @@ type Plan struct {
 func (p Plan) Refusal() error {
 	for _, problem := range p.Problems {
 		if problem.Fatal {
-			return errors.New(problem.String())
+			return errcode.Cause{Service: problem.Service}.Mark(errors.New(problem.String()))
 		}
 	}
 	return nil

@@ -19,6 +19,7 @@ import (
 	"github.com/corebox-os/corebox/pkg/app/reconcile/spec"
 	"github.com/corebox-os/corebox/pkg/app/reconcile/state"
 	"github.com/corebox-os/corebox/pkg/model/condition"
+	"github.com/corebox-os/corebox/pkg/model/errcode"
 )
 
 // maxPlans is how many provisional plans may come before the last plan.
@@ -193,7 +194,7 @@ func about(service string, err error) error {
 	if err == nil {
 		return nil
 	}
-	return fmt.Errorf("service %s %w", service, err)
+	return errcode.Cause{Service: service}.Mark(fmt.Errorf("service %s %w", service, err))
 }
 
 func cannotStart(err error) error {

@@ -9,6 +9,7 @@ import (
 	"github.com/corebox-os/corebox/pkg/app/reconcile/health"
 	"github.com/corebox-os/corebox/pkg/app/reconcile/state"
 	"github.com/corebox-os/corebox/pkg/model/condition"
+	"github.com/corebox-os/corebox/pkg/model/errcode"
 )
 
 // This file tells whether a new container of a transaction has crashed in its migration, or only because it came too early.
@@ -47,7 +48,7 @@ func (r *run) judgeCrashes(ctx context.Context, c *state.Container) condition.Fi
 	if health.IsOwnFault(r.plan.Request, c.Service, crash, r.lackedAt) && r.crashedWrites[c.ID].hasWritten {
 		f = condition.Finding{
 			Problem: fmt.Sprintf("has exited with code %s after it had changed the data", crash.ExitCode),
-			Detail:  "; if that is meant, take a backup, and deploy with --no-backup", Final: true,
+			Detail:  "; if that is meant, take a backup, and deploy with --no-backup", Code: errcode.Crashed, Final: true,
 		}
 	}
 	r.crashes[runOf(c)] = f

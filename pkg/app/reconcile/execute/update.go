@@ -106,7 +106,7 @@ func (u update) awaitTurn(ctx context.Context) error {
 			return condition.Finding{}
 		})
 		if last.Problem != "" {
-			return errors.New(last.Problem)
+			return last.Cause().Received(last.Problem)
 		}
 	}
 	wait := u.patiently()

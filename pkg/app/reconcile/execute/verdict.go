@@ -44,7 +44,7 @@ func (e Executor) Check(ctx context.Context, request spec.Request) (v project.Ve
 		}
 		f = r.judgeRest(ctx, status, bystanders)
 	}
-	v = project.Verdict{Problem: health.Sentence(f), Final: f.Final, Starts: health.Starts(status, request, bystanders)}
+	v = project.Verdict{Problem: health.Sentence(f), Cause: f.Cause(), Final: f.Final, Starts: health.Starts(status, request, bystanders)}
 	isLastCheck := f.Final || e.Deadline.Sub(status.Now) < afterRevert
 	if f.Problem != "" && isLastCheck {
 		r.keepOutput(ctx, f.Want.Service)
@@ -106,7 +106,7 @@ func (e Executor) Revert(ctx context.Context, request spec.Request) (notes []str
 func (e Executor) Await(ctx context.Context, request spec.Request, goal func(state.Status) condition.Finding) error {
 	r := e.watch(request, state.Record{})
 	if last := r.await(ctx, r.sleeper(ctx), goal); last.Problem != "" {
-		return errors.New(health.Sentence(last))
+		return last.Cause().Received(health.Sentence(last))
 	}
 	return nil
 }
@@ -126,7 +126,7 @@ func (r *run) failure(ctx context.Context, service string, last condition.Findin
 	if isLate && r.progress != nil {
 		last.Detail += "; if it only needs longer, raise --timeout"
 	}
-	return errors.New(last.Problem + last.Detail)
+	return last.Cause().Received(last.Problem + last.Detail)
 }
 
 // keepOutput records the last lines of a failed service for whoever has deployed it. The revert removes the container, and

@@ -8,6 +8,7 @@ import (
 	"github.com/corebox-os/corebox/pkg/app/reconcile/spec"
 	"github.com/corebox-os/corebox/pkg/app/reconcile/state"
 	"github.com/corebox-os/corebox/pkg/model/condition"
+	"github.com/corebox-os/corebox/pkg/model/errcode"
 )
 
 const (
@@ -143,7 +144,7 @@ func Repaired(status state.Status, r spec.Request, began time.Time) condition.Fi
 			mayCrash := c.StartedAt.After(began) || w.Lock != "" // whose unit restarts it, without a count
 			switch {
 			case hasJustCrashed(c, status.Now):
-				all = append(all, condition.Finding{Want: w, Problem: "keeps restarting"})
+				all = append(all, condition.Finding{Want: w, Problem: "keeps restarting", Code: errcode.Crashed})
 			case mayCrash && status.Now.Sub(c.StartedAt).Abs() < Steady:
 				all = append(all, condition.Finding{Want: w, Problem: "has only just started, or keeps restarting"})
 			}

@@ -14,6 +14,7 @@ import (
 
 	"github.com/corebox-os/corebox/pkg/app/reconcile/state"
 	"github.com/corebox-os/corebox/pkg/model/condition"
+	"github.com/corebox-os/corebox/pkg/model/errcode"
 )
 
 // Steady is how long a container must have run before it is believed to work, unless a health check says so.
@@ -53,7 +54,7 @@ func Survives(status state.Status, trial state.TrialRecord, service string, mayR
 		switch {
 		case HasPassed(c), hasCrashed && mayRetry:
 		case hasCrashed:
-			return condition.Finding{Problem: "keeps restarting", Final: true}
+			return condition.Finding{Problem: "keeps restarting", Code: errcode.Crashed, Final: true}
 		case status.Now.Sub(c.StartedAt).Abs() < Steady:
 			pending.Problem = "has only just started"
 		}
@@ -96,7 +97,7 @@ func completed(status state.Status, w condition.Want) condition.Finding {
 		case now.Runs():
 			return condition.Finding{Want: w, Problem: "has not completed", IsAwaited: true}
 		case now == condition.Exited && c.State.ExitCode != 0 && !c.State.OOMKilled:
-			return condition.Finding{Want: w, Problem: fmt.Sprintf("has failed (exit code %d)", c.State.ExitCode), Final: true}
+			return condition.Finding{Want: w, Problem: fmt.Sprintf("has failed (exit code %d)", c.State.ExitCode), Code: errcode.Crashed, Final: true}
 		}
 	}
 	return worst(w.Compare(status.Engine))

@@ -19,6 +19,7 @@ import (
 
 	"github.com/corebox-os/corebox/pkg/base/clock"
 	"github.com/corebox-os/corebox/pkg/cluster/local"
+	"github.com/corebox-os/corebox/pkg/model/errcode"
 	"github.com/corebox-os/corebox/pkg/model/layout"
 	"github.com/corebox-os/corebox/pkg/model/project"
 )
@@ -101,7 +102,7 @@ func roundTrip(transport *http.Transport, request *http.Request) (io.ReadCloser,
 	if response.StatusCode == http.StatusForbidden {
 		return nil, Refusal(bytes.TrimSpace(reason))
 	}
-	return nil, fmt.Errorf("%s: %s", response.Status, bytes.TrimSpace(reason))
+	return nil, errcode.Code(response.Header.Get(errcode.Header)).Received(fmt.Sprintf("%s: %s", response.Status, bytes.TrimSpace(reason)))
 }
 
 // Open downloads from any replica that has the file. It waits for a replica that is busy.

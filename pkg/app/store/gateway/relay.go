@@ -20,6 +20,7 @@ import (
 	"github.com/corebox-os/corebox/pkg/app/store/blobstore"
 	"github.com/corebox-os/corebox/pkg/cluster/local"
 	"github.com/corebox-os/corebox/pkg/cluster/registry"
+	"github.com/corebox-os/corebox/pkg/model/errcode"
 	"github.com/corebox-os/corebox/pkg/model/layout"
 )
 
@@ -51,11 +52,6 @@ func (r Relay) Txn(ctx context.Context, request *pb.TxnRequest, options ...grpc.
 	return reply, proto.Unmarshal(text, reply)
 }
 
-// IsTooLarge reports whether a transaction has failed because its response exceeds the 4 MiB that a replica passes on.
-func IsTooLarge(err error) bool {
-	return err != nil && strings.Contains(err.Error(), "received message larger than max")
-}
-
 // post tries the replicas that are up. Sending a transaction twice is safe: each either has a
 // condition, or writes a value that its key names.
 func (r Relay) post(ctx context.Context, body []byte) ([]byte, error) {
@@ -76,7 +72,7 @@ func (r Relay) post(ctx context.Context, body []byte) ([]byte, error) {
 			defer func() { _ = response.Close() }() // it was only read
 			return io.ReadAll(response)
 		}
-		if _, refused := errors.AsType[blobstore.Refusal](err); refused {
+		if _, refused := errors.AsType[blobstore.Refusal](err); refused || errors.Is(err, errcode.TooLarge) {
 			return nil, err
 		}
 		failures = append(failures, fmt.Sprintf("%s: %v", name, err))

@@ -15,11 +15,14 @@ import (
 	"github.com/sirupsen/logrus"
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	clientv3 "go.etcd.io/etcd/client/v3"
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
 	"google.golang.org/protobuf/proto"
 
 	"github.com/corebox-os/corebox/pkg/app/rollout"
 	"github.com/corebox-os/corebox/pkg/app/store/keys"
 	"github.com/corebox-os/corebox/pkg/app/store/records"
+	"github.com/corebox-os/corebox/pkg/model/errcode"
 	"github.com/corebox-os/corebox/pkg/model/project"
 )
 
@@ -42,6 +45,7 @@ func (who Deployer) Serve(w http.ResponseWriter, r *http.Request, log *logrus.En
 		log.WithError(err).WithFields(logrus.Fields{"from": r.RemoteAddr, "user": who.Name}).Debug("refused a deployer")
 		http.Error(w, err.Error(), http.StatusForbidden)
 	case err != nil:
+		w.Header().Set(errcode.Header, string(errcode.Of(err)))
 		http.Error(w, err.Error(), http.StatusInternalServerError)
 	default:
 		_, _ = w.Write(body) // the client has gone
@@ -77,7 +81,11 @@ func (who Deployer) CarryOut(ctx context.Context, request *pb.TxnRequest) (*pb.T
 			return nil, NotAllowed(who.Groups)
 		}
 	}
-	return pb.NewKVClient(who.Store.ActiveConnection()).Txn(ctx, request)
+	reply, err := pb.NewKVClient(who.Store.ActiveConnection()).Txn(ctx, request)
+	if status.Code(err) == codes.ResourceExhausted { // the response exceeds the 4 MiB that a replica passes on
+		err = errcode.TooLarge.Mark(err)
+	}
+	return reply, err
 }
 
 // checkSpec accepts and completes a group's next value, and returns the condition that the present value is still there.

@@ -8,6 +8,8 @@ import (
 	"slices"
 	"strings"
 	"time"
+
+	"github.com/corebox-os/corebox/pkg/model/errcode"
 )
 
 // A Refusal is the reason why it is not this node's turn. It is no fault.
@@ -57,7 +59,7 @@ const maxHalts = 32
 func (s *Semaphore) Acquire(h Holder, members []Member) error {
 	s.DropDeparted(members)
 	if i := slices.IndexFunc(s.Halts, func(halt Halt) bool { return halt.Version == h.Version }); i >= 0 {
-		return Refusal(fmt.Sprintf("the rollout of %s is halted because it failed on %s: %s; 'updatectl unlock --resume' continues it", h.Version, s.Halts[i].Node, s.Halts[i].Reason))
+		return errcode.Halted.Mark(Refusal(fmt.Sprintf("the rollout of %s is halted because it failed on %s: %s; 'updatectl unlock --resume' continues it", h.Version, s.Halts[i].Node, s.Halts[i].Reason)))
 	}
 	others := slices.DeleteFunc(slices.Clone(s.Holders), func(o Holder) bool { return o.ID == h.ID && !o.Operator })
 	var names []string

@@ -4,6 +4,7 @@ import (
 	"time"
 
 	"github.com/corebox-os/corebox/pkg/disk/esp"
+	"github.com/corebox-os/corebox/pkg/model/errcode"
 	"github.com/corebox-os/corebox/pkg/update/config"
 )
 
@@ -127,13 +128,13 @@ func (f Facts) updating() Step {
 	case f.Booting && f.Urgency != Force:
 		return f.hold(waitFor(ForBoot, "the node has not finished booting", time.Time{}))
 	case !f.due(f.PostponedUntil):
-		return f.hold(waitFor(ForRetry, f.Version+" was given up during an outage, and will be tried again", f.PostponedUntil))
+		return f.hold(waitFor(ForRetry, f.Version+" was given up during an outage, and will be tried again", f.PostponedUntil).with(errcode.Halted))
 	case f.Resuming && f.Urgency != Force:
 		return f.hold(waitFor(ForHook, "the post-reboot hooks have not succeeded yet", f.ResumeAt))
 	case f.LeftToOperator():
 		return f.leaveToOperator()
 	case f.Urgency == ByStrategy && !f.due(windowOpens):
-		return f.hold(waitFor(ForWindow, "outside the reboot window", windowOpens))
+		return f.hold(waitFor(ForWindow, "outside the reboot window", windowOpens).with(errcode.AwaitsWindow))
 	case f.Urgency == ByStrategy && awaitsTask:
 		return f.hold(waitFor(ForWindow, f.Task+" is still running", lastChance))
 	}
@@ -151,7 +152,7 @@ func (f Facts) hold(wait Step) Step {
 func (f Facts) leaveToOperator() Step {
 	switch {
 	case f.Phase == Activated:
-		return f.hold(waitFor(ForOperator, f.Version+" starts at the next reboot; run 'updatectl reboot'", time.Time{}))
+		return f.hold(waitFor(ForOperator, f.Version+" starts at the next reboot; run 'updatectl reboot'", time.Time{}).with(errcode.AwaitsReboot))
 	case !f.Countdown.Prepared:
 		return Step{Action: Prepare}
 	case !f.Countdown.Rechecked && !f.Offline:

@@ -6,6 +6,7 @@ package plan
 import (
 	"time"
 
+	"github.com/corebox-os/corebox/pkg/model/errcode"
 	"github.com/corebox-os/corebox/pkg/update/config"
 )
 
@@ -136,11 +137,17 @@ type Step struct {
 	Action Action
 	Reason string
 	Cause  Cause
-	Until  time.Time // zero if unknown
+	Code   errcode.Code // of Reason, if a client acts on it
+	Until  time.Time    // zero if unknown
 }
 
 func waitFor(cause Cause, reason string, until time.Time) Step {
 	return Step{Action: Wait, Cause: cause, Reason: reason, Until: until}
+}
+
+func (s Step) with(code errcode.Code) Step {
+	s.Code = code
+	return s
 }
 
 // Setup tells an operator how to configure a repository.

@@ -15,6 +15,7 @@ import (
 	"github.com/theupdateframework/go-tuf/v2/metadata"
 	"github.com/theupdateframework/go-tuf/v2/metadata/trustedmetadata"
 
+	"github.com/corebox-os/corebox/pkg/model/errcode"
 	"github.com/corebox-os/corebox/pkg/update/manifest"
 )
 
@@ -132,7 +133,10 @@ func (c *Client) verifyBundle(ctx context.Context, t *trustedmetadata.TrustedMet
 		})
 		bundled += len(r.Payloads)
 	}
-	if bundled != 1 {
+	if bundled == 0 { // as with a delta from another release than the node runs
+		return nil, errcode.BadDelta.Mark(errors.New("it holds 0 signed payloads instead of one"))
+	}
+	if bundled > 1 {
 		return nil, fmt.Errorf("it holds %d signed payloads instead of one", bundled)
 	}
 	return &verified{targets.Signed.Version, m}, nil

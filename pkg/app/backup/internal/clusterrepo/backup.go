@@ -22,6 +22,7 @@ import (
 	"github.com/corebox-os/corebox/pkg/app/backup/savedcluster"
 	"github.com/corebox-os/corebox/pkg/app/backup/transfer"
 	"github.com/corebox-os/corebox/pkg/app/reconcile/observe"
+	"github.com/corebox-os/corebox/pkg/model/errcode"
 	"github.com/corebox-os/corebox/pkg/model/project"
 )
 
@@ -214,7 +215,7 @@ func (b *clusterBackup) check(ctx context.Context) error {
 	}
 	err := check(ctx)
 	if errors.Is(err, restic.ErrInconsistent) && !b.request.Repairs {
-		return fmt.Errorf("the repository fails its check; %s: %w", savedcluster.RepairAdvice, err)
+		return errcode.NeedsRepair.Mark(fmt.Errorf("the repository fails its check; setting the destination again with 'appctl backups DESTINATION' repairs it: %w", err))
 	}
 	if err != nil {
 		return fmt.Errorf("the repository fails its check: %w", err)

@@ -3,6 +3,7 @@ package repository
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"io"
 	"os"
@@ -92,7 +93,7 @@ func (r *Repository) Download(ctx context.Context, s transfer.Snapshot, name, to
 	one := Run{Args: slices.Concat([]string{"restore", s.ID, "--no-lock", "--target", target}, selection, []string{"--sparse"})}
 	one.Mounts = []mount.Mount{operation.Bind(dir, path.Join(target, path.Dir(name)), false)}
 	err = r.Run(ctx, one)
-	if restic.IsUnknownFlag(err) { // before version 0.15
+	if errors.Is(err, restic.UnknownFlag) { // before version 0.15
 		one.Args = one.Args[:len(one.Args)-1]
 		err = r.Run(ctx, one)
 	}

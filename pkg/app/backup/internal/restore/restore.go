@@ -22,6 +22,7 @@ import (
 	"github.com/corebox-os/corebox/pkg/app/reconcile/spec"
 	"github.com/corebox-os/corebox/pkg/app/reconcile/state"
 	"github.com/corebox-os/corebox/pkg/app/runs"
+	"github.com/corebox-os/corebox/pkg/model/errcode"
 )
 
 // A restorer stages the data of one service's snapshots. It replaces no data.
@@ -83,7 +84,7 @@ func (r *restorer) fetchAmong(ctx context.Context, all []transfer.Snapshot, requ
 	r.loadTimeout, r.acceptsGaps, r.listed = request.LoadTimeout, request.AcceptsGaps, all
 	arrivals, err := r.fetchSnapshot(ctx, snapshot)
 	if isFaultOfData(err) && ctx.Err() == nil {
-		err = transfer.BlameSnapshot(err)
+		err = errcode.BadSnapshot.Mark(fmt.Errorf("the data of the snapshot does not work: %w", err))
 	}
 	if errors.As(err, new(gap)) {
 		err = fmt.Errorf("%w; choose another snapshot with --snapshot, or take this one as it is with --accept-incomplete", err)
