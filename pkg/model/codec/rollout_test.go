@@ -8,6 +8,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/corebox-os/corebox/pkg/app/rollout"
+	"github.com/corebox-os/corebox/pkg/model/errcode"
 	"github.com/corebox-os/corebox/pkg/model/project"
 )
 
@@ -25,7 +26,7 @@ func TestEveryRevisionAndTurnComesBack(t *testing.T) {
 		turn := rollout.Turn{Timeout: oneOf(random, time.Second, time.Hour), IsTransaction: oneOf(random, false, true), Unknown: later()}
 		progress := rollout.Progress{Turn: &turn, Unknown: later()}
 		require.Equal(t, progress, decoded[rollout.Progress](t, encoded(t, progress)))
-		require.Equal(t, progress.Unknown, progress.End("n1", nil, "").Unknown)
+		require.Equal(t, progress.Unknown, progress.End("n1", nil, "", errcode.Cause{}).Unknown)
 	}
 }
 
