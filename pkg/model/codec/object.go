@@ -91,12 +91,14 @@ func (o *object) delete(key string) {
 }
 
 // set leaves a key in its position, and puts a new key last.
-func (o *object) set[T any](key string, value T) {
+func (o *object) set[T any](key string, value T) { o.setText(key, o.encode(value)) }
+
+func (o *object) setText(key string, value jsontext.Value) {
 	if i := o.index(key); i >= 0 {
-		o.members[i].value = o.encode(value)
+		o.members[i].value = value
 		return
 	}
-	o.insert(len(o.members), key, value)
+	o.members = append(o.members, member{key, value})
 }
 
 func (o *object) insert[T any](at int, key string, value T) {
@@ -105,8 +107,10 @@ func (o *object) insert[T any](at int, key string, value T) {
 
 // move gives the value of a key, if it has one, to a key of another object.
 func (o *object) move(key string, to *object, as string) {
-	if o.has(key) {
-		to.set(as, o.take[jsontext.Value](key))
+	if i := o.index(key); i >= 0 {
+		value := o.members[i].value
+		o.delete(key)
+		to.setText(as, value)
 	}
 }
 

@@ -3,6 +3,7 @@ package codec
 import (
 	"encoding/json"
 	"errors"
+	"slices"
 	"strings"
 )
 
@@ -69,17 +70,25 @@ func takeSettings(route *object) routeNames {
 func storeRoute(route *object) { takeSettings(route).setIn(route) }
 
 // takeMarks leaves plain names in a stored route.
-func takeMarks(route *object) (stored routeNames, settings string, isLocked bool) {
+func takeMarks(route *object) (stored, plain routeNames, settings string, isLocked bool) {
 	stored = namesOf(route)
-	takeSettings(route) // the keys of the plain form mean nothing in a stored route
+	for _, key := range slices.Concat(siteKeys, []string{"needsLogin", "unreadable"}) {
+		route.delete(key) // the keys of the plain form mean nothing in a stored route
+	}
 	upstream, settings, _ := strings.Cut(stored.Upstream, " ")
 	container, isLocked := strings.CutPrefix(stored.Container, lockedMark)
-	routeNames{upstream, strings.TrimPrefix(container, pathsMark)}.setIn(route)
-	return stored, settings, isLocked
+	plain = routeNames{upstream, strings.TrimPrefix(container, pathsMark)}
+	if plain != stored {
+		plain.setIn(route)
+	}
+	return stored, plain, settings, isLocked
 }
 
 func loadRoute(route *object) {
-	stored, text, isLocked := takeMarks(route)
+	stored, plain, text, isLocked := takeMarks(route)
+	if plain == stored { // as for most routes
+		return
+	}
 	var settings object
 	if text != "" {
 		route.fail(json.Unmarshal([]byte(text), &settings))
@@ -96,7 +105,7 @@ func loadRoute(route *object) {
 }
 
 func loadUnreadableRoute(route *object) {
-	stored, _, isLocked := takeMarks(route)
+	stored, _, _, isLocked := takeMarks(route)
 	route.set("needsLogin", isLocked)
 	route.set("unreadable", stored)
 }
