@@ -10,7 +10,7 @@ import (
 // See docs/adr/0243-one-codec.md.
 func TestNoStructWithJSONKeysEmbedsATypeOfTheCodec(t *testing.T) {
 	structs := regexp.MustCompile(`(?s)\w+ struct \{\n.*?\n\t*\}`)
-	embedded := regexp.MustCompile(`\n\t+\*?((project\.)?(Route|Manifest|Service|Consent)|(rollout\.)?(Revision|Turn)|state\.Record|catalog\.(Draft|PastRevision))( +//.*)?\n`)
+	embedded := regexp.MustCompile(`\n\t+\*?((project\.)?(Route|Manifest|Service|Consent|OutlineReply)|(rollout\.)?(Revision|Turn)|state\.Record|catalog\.(Draft|PastRevision))( +//.*)?\n`)
 	for _, name := range files(t, ".go") {
 		if !within(name, "pkg/app", "pkg/model", "pkg/noded", "pkg/update", "applets/node", "applets/containers", "applets/internal") {
 			continue

@@ -345,7 +345,7 @@ func (n node) restart(ctx context.Context, r project.Restart) error {
 }
 
 // preview returns the plan of the turn that an outline would lead to. It changes nothing.
-func (n node) preview(ctx context.Context, o project.Outline) (lines []project.Problem, err error) {
+func (n node) preview(ctx context.Context, o project.Outline) (lines []project.OutlineReply, err error) {
 	observer := observe.Observer{Local: projectdir.Local{Root: n.root, Group: o.Group}}
 	if o.Output {
 		return lastOutput(observer.Local, o.Document)
@@ -369,38 +369,39 @@ func (n node) preview(ctx context.Context, o project.Outline) (lines []project.P
 	}
 	p, err := decide.Make(facts, false)
 	if err != nil && len(o.Services) > 0 { // a client takes an error for a node that cannot be asked, and goes on
-		return []project.Problem{{Service: o.Services[0].Name, Text: "cannot be changed: " + err.Error(), Fatal: true}}, nil
+		return []project.OutlineReply{{Problem: &project.Problem{Service: o.Services[0].Name, Text: "cannot be changed: " + err.Error(), Fatal: true}}}, nil
 	}
 	if !o.Steps {
 		p.Steps = nil
 	}
 	redact := observe.Redactor(observer.Local)
-	for _, line := range slices.Concat(p.Steps, p.Problems) {
-		lines = append(lines, redacted(redact, line))
+	for _, step := range p.Steps {
+		lines = append(lines, project.OutlineReply{Step: redacted(redact, step)})
+	}
+	for _, problem := range p.Problems {
+		problem.Text = redact(problem.Text)
+		lines = append(lines, project.OutlineReply{Problem: &problem})
 	}
 	return lines, err
 }
 
-func redacted(redact func(string) string, line project.Problem) project.Problem {
-	line.Text = redact(line.Text)
-	if step := line.Step; step != nil {
-		step.Irreversible = redact(step.Irreversible)
-		for _, list := range [][]project.Data{step.Data, step.Leaves} {
-			for i, d := range list {
-				list[i].Name, list[i].Target = redact(d.Name), redact(d.Target)
-			}
+func redacted(redact func(string) string, planned project.PlannedStep) *project.PlannedStep {
+	planned.Text, planned.Step.Irreversible = redact(planned.Text), redact(planned.Step.Irreversible)
+	for _, list := range [][]project.Data{planned.Step.Data, planned.Step.Leaves} {
+		for i, d := range list {
+			list[i].Name, list[i].Target = redact(d.Name), redact(d.Target)
 		}
 	}
-	return line
+	return &planned
 }
 
-func lastOutput(l projectdir.Local, document string) (lines []project.Problem, err error) {
+func lastOutput(l projectdir.Local, document string) (lines []project.OutlineReply, err error) {
 	record, err := state.Load(l)
 	if err != nil || record.Trial.Document != document {
 		return nil, err
 	}
 	for service, output := range record.Trial.Output {
-		lines = append(lines, project.Problem{Service: service, Text: "has failed", Output: output})
+		lines = append(lines, project.OutlineReply{Output: &project.Output{Service: service, Text: output}})
 	}
 	return lines, nil
 }

@@ -62,3 +62,13 @@ func (s *AssignmentRef) UnmarshalText(text []byte) error {
 	*s = ParseAssignmentRef(string(text))
 	return nil
 }
+
+type plainReply OutlineReply
+
+// MarshalJSON returns the form that is sent.
+func (r OutlineReply) MarshalJSON() ([]byte, error) { return codec.OutlineReply.Encode(plainReply(r)) }
+
+// UnmarshalJSON undoes MarshalJSON.
+func (r *OutlineReply) UnmarshalJSON(text []byte) error {
+	return codec.OutlineReply.Decode(text, (*plainReply)(r))
+}

@@ -66,18 +66,35 @@ func PostgresOf(environment []string) (major string) {
 	return major
 }
 
-// A Problem is what a node expects of a service.
+// An OutlineReply is one item of a node's response to an Outline. It has at most one of its fields.
+type OutlineReply struct {
+	Problem *Problem     `json:"problem,omitempty"`
+	Step    *PlannedStep `json:"step,omitempty"`
+	Output  *Output      `json:"output,omitempty"` // for Outline.Output
+	Member  *Member      `json:"member,omitempty"` // for Outline.Members
+}
+
+// A Problem is a warning or a refusal of a node's plan.
 type Problem struct {
 	Service string `json:"service"`
 	Text    string `json:"text"`            // completes the sentence "service NAME ...", and has the fix
 	Fatal   bool   `json:"fatal,omitempty"` // the turn would fail
-	// Step makes it no problem, but a step of the plan. Text then describes that.
-	Step *Step `json:"step,omitempty"`
-	// Output is the response to Outline.Output. Only who may deploy the group may see it.
-	Output string `json:"output,omitempty"`
-	// Member is a response to Outline.Members.
-	Member *Member `json:"member,omitempty"`
 }
+
+// A PlannedStep is the Step of a service, with its description.
+type PlannedStep struct {
+	Service string `json:"service"`
+	Text    string `json:"text"` // completes the sentence "service NAME ..."
+	Step    *Step  `json:"step"` // never nil
+}
+
+// An Output is the last output of a service that has failed. Only who may deploy the group may see it.
+type Output struct {
+	Service string `json:"service"`
+	Text    string `json:"output"`
+}
+
+func (s PlannedStep) String() string { return "service " + s.Service + " " + s.Text }
 
 func (p Problem) String() string { return "service " + p.Service + " " + p.Text }
 

@@ -125,15 +125,15 @@ func (n *node) plan(group string, next container) (step project.Step, refusal st
 	return step, refusal
 }
 
-func (n *node) foresee(group string, o project.Outline) (lines []project.Problem) {
+func (n *node) foresee(group string, o project.Outline) (lines []project.OutlineReply) {
 	for _, s := range o.Services {
 		next := container{Service: s}
 		next.consent = project.Consent{EmptyVolumes: slices.Contains(o.Consents.EmptyVolumes, s.Name), Arriving: slices.Contains(o.Consents.Arriving, s.Name)}
 		next.migrates = s.Once && !slices.Contains(o.Skipped, s.Name) && n.groups[group].services[s.Name].migrated != o.Document
 		step, refusal := n.plan(group, next)
-		lines = append(lines, project.Problem{Service: s.Name, Text: string(step.Action), Step: &step})
+		lines = append(lines, project.OutlineReply{Step: &project.PlannedStep{Service: s.Name, Text: string(step.Action), Step: &step}})
 		if refusal != "" {
-			lines = append(lines, project.Problem{Service: s.Name, Text: refusal, Fatal: true})
+			lines = append(lines, project.OutlineReply{Problem: &project.Problem{Service: s.Name, Text: refusal, Fatal: true}})
 		}
 	}
 	return lines

@@ -226,8 +226,13 @@ func (r *Reader) askNodes(ctx context.Context, c *Change) error {
 			continue
 		}
 		c.Planned = append(c.Planned, response.Node)
-		for _, problem := range response.Values {
-			c.Lines = append(c.Lines, plan.Line{Node: response.Node, Problem: problem})
+		for _, reply := range response.Values {
+			if s := reply.Step; s != nil {
+				c.Lines = append(c.Lines, plan.Line{Node: response.Node, Service: s.Service, Text: s.Text, Step: s.Step})
+			}
+			if p := reply.Problem; p != nil {
+				c.Lines = append(c.Lines, plan.Line{Node: response.Node, Service: p.Service, Text: p.Text, Fatal: p.Fatal})
+			}
 		}
 	}
 	return r.Catalog.CheckUnasked(ctx, d, unasked)

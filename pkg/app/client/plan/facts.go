@@ -121,9 +121,14 @@ type LastBackup struct {
 
 // A Line is a step, a warning or a refusal of one node's planner.
 type Line struct {
-	Node string `json:"node"`
-	project.Problem
+	Node    string        `json:"node"`
+	Service string        `json:"service"`
+	Text    string        `json:"text"`            // completes the sentence "service NAME ..."
+	Fatal   bool          `json:"fatal,omitempty"` // only of a refusal
+	Step    *project.Step `json:"step,omitempty"`  // only of a step
 }
+
+func (l Line) String() string { return "service " + l.Service + " " + l.Text }
 
 // Proxy has the facts about the proxy for HTTPS.
 type Proxy struct {

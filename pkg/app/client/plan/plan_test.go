@@ -87,7 +87,7 @@ func (f Facts) with(edit func(*Facts)) Facts {
 
 // planning adds a step of the node n1 or n2.
 func (f Facts) planning(node, service string, step project.Step) Facts {
-	f.Lines = append(slices.Clone(f.Lines), Line{Node: node, Problem: project.Problem{Service: service, Step: &step}})
+	f.Lines = append(slices.Clone(f.Lines), Line{Node: node, Service: service, Step: &step})
 	return f
 }
 
@@ -389,7 +389,7 @@ func TestTheNodesMayTakeOnlyTheIrreversibleStepsThatWereShown(t *testing.T) {
 	require.True(t, p.Covers(harmless))
 	require.False(t, harmless.Covers(p))
 
-	f.Lines = append(f.Lines, Line{Node: "n1", Problem: project.Problem{Service: "db", Text: "would start\nempty", Fatal: true}})
+	f.Lines = append(f.Lines, Line{Node: "n1", Service: "db", Text: "would start\nempty", Fatal: true})
 	require.EqualError(t, Make(f, Intent{}).Refusal, "shop would fail, and was left as it is:\n  n1: service db would start empty")
 }
 

@@ -244,22 +244,26 @@ func (r Runner) printLastOutput(ctx context.Context, s rollout.Status, node stri
 	}
 	request := nodeapi.GroupWith[project.Outline]{Name: s.Name, Body: project.Outline{Output: true, Document: s.Target.Digest}}
 	outputs, _ := nodeapi.Foresee.AskOne(ctx, r.Status.Nodes, entry, nodeapi.ForeseeTimeout, request) // the failure is reported without them too
-	for _, p := range outputs {
-		for _, line := range slices.Compact(slices.Collect(strings.Lines(p.Output))) { // each restart may have said the same
-			r.sayf("  %s/%s | %s", node, p.Service, strings.TrimRight(line, "\r\n"))
+	for _, reply := range outputs {
+		output := reply.Output
+		if output == nil {
+			continue
 		}
-		advice = cmp.Or(advice, r.adviseOnOutput(ctx, s, p))
+		for _, line := range slices.Compact(slices.Collect(strings.Lines(output.Text))) { // each restart may have said the same
+			r.sayf("  %s/%s | %s", node, output.Service, strings.TrimRight(line, "\r\n"))
+		}
+		advice = cmp.Or(advice, r.adviseOnOutput(ctx, s, *output))
 	}
 	return advice
 }
 
-func (r Runner) adviseOnOutput(ctx context.Context, s rollout.Status, p project.Problem) string {
+func (r Runner) adviseOnOutput(ctx context.Context, s rollout.Status, output project.Output) string {
 	if r.Reader.NeedCatalog(ctx) != nil { // the failure is reported without advice too
 		return ""
 	}
 	for _, service := range r.groups().ServicesAt(ctx, s.Name, s.Target) {
-		if service.Name == p.Service {
-			return plan.WayToSecret(service, p.Output)
+		if service.Name == output.Service {
+			return plan.WayToSecret(service, output.Text)
 		}
 	}
 	return ""

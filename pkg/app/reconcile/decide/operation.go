@@ -30,9 +30,9 @@ type Plan struct {
 
 	Worked []string // for a revert, the services that worked before its trial
 
-	Steps    []project.Problem // what people are shown of the operations
-	Problems []project.Problem // warnings, and refusals
-	Notes    []string          // where the result differs from the request, to protect data
+	Steps    []project.PlannedStep // what people are shown of the operations
+	Problems []project.Problem     // warnings, and refusals
+	Notes    []string              // where the result differs from the request, to protect data
 }
 
 // Refusal returns why the plan must not run, or nil.

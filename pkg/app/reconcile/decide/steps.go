@@ -21,7 +21,7 @@ type stepWriter struct {
 	places     *placeFinder
 	networks   *networkPlanner
 
-	shown []project.Problem
+	shown []project.PlannedStep
 }
 
 // classify sets the action of an update, and whether it has downtime.
@@ -119,7 +119,7 @@ func (w *stepWriter) show(service string, step project.Step, order spec.Order) {
 	if step.Irreversible != "" && !isOnACopy {
 		text += project.CannotBeUndone + step.Irreversible
 	}
-	w.shown = append(w.shown, project.Problem{Service: service, Text: text, Step: &step})
+	w.shown = append(w.shown, project.PlannedStep{Service: service, Text: text, Step: &step})
 }
 
 func describeAction(action project.Action, order spec.Order) string {

@@ -379,7 +379,7 @@ func (p *transactionPlanner) obstacle(s spec.Service) string {
 }
 
 // showObstacles adds to the steps of a preview what only the node knows.
-func (p *transactionPlanner) showObstacles(steps []project.Problem) {
+func (p *transactionPlanner) showObstacles(steps []project.PlannedStep) {
 	for _, line := range steps {
 		if s, isWanted := p.request.Find(line.Service); isWanted && p.request.Preview {
 			line.Step.OtherWriters = p.obstacle(s)

@@ -170,7 +170,7 @@ func (o *operator) deploy() {
 }
 
 // agree limits a request to the irreversible steps that were shown. The node may change before its turn.
-func (o *operator) agree(request spec.Request, steps []project.Problem) {
+func (o *operator) agree(request spec.Request, steps []project.PlannedStep) {
 	o.agreed = map[string]bool{}
 	for _, line := range steps {
 		o.agreed[line.Service] = line.Step.Irreversible != ""

@@ -116,7 +116,7 @@ func (n *node) difference(f file, isExact bool) string {
 }
 
 // checkSteps compares what a deploy has done with what its preview has said.
-func (n *node) checkSteps(steps []project.Problem) {
+func (n *node) checkSteps(steps []project.PlannedStep) {
 	for _, line := range steps {
 		name, step := line.Service, line.Step
 		switch step.Action {

@@ -384,7 +384,7 @@ func TestANodeRefusesATransactionThatHasGotAnotherWriter(t *testing.T) {
 	u.strangers = state.Containers{{Name: "sftp", IsActive: true, Mounts: []spec.MountedPlace{placeAt("/home", "/srv")}}}
 	require.ErrorContains(t, u.try(t.Context()), "with the container sftp, so a failed upgrade could not go back")
 	require.False(t, u.isClosed)
-	at := slices.IndexFunc(u.preview(u.trial).Steps, func(line project.Problem) bool { return line.Step.OtherWriters != "" })
+	at := slices.IndexFunc(u.preview(u.trial).Steps, func(line project.PlannedStep) bool { return line.Step.OtherWriters != "" })
 	require.GreaterOrEqual(t, at, 0)
 }
 

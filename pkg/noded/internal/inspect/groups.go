@@ -14,13 +14,13 @@ import (
 	"github.com/corebox-os/corebox/pkg/node/provision"
 )
 
-func (s Server) foresee(ctx context.Context, g nodeapi.GroupWith[project.Outline]) ([]project.Problem, error) {
+func (s Server) foresee(ctx context.Context, g nodeapi.GroupWith[project.Outline]) ([]project.OutlineReply, error) {
 	outline := g.Body
 	if outline.Members != nil {
 		return s.members(ctx, *outline.Members)
 	}
 	if last, exists := provision.ReadLastOutput(string(s.Root), g.Name); exists && outline.Output && last.Digest == outline.Document {
-		return []project.Problem{{Service: last.Unit, Output: s.Root.SecretRedactor().Replace(last.Text)}}, nil
+		return []project.OutlineReply{{Output: &project.Output{Service: last.Unit, Text: s.Root.SecretRedactor().Replace(last.Text)}}}, nil
 	}
 	outline.Group, outline.NoEngine = g.Name, !boxconn.InUse(s.Root)
 	problems, err := helpercall.Foresee(ctx, string(s.Root), outline, os.Stderr)
@@ -35,30 +35,30 @@ func (s Server) repair(ctx context.Context, g nodeapi.Group) (project.Verdict, e
 }
 
 // members responds to Outline.Members.
-func (s Server) members(ctx context.Context, query project.MemberQuery) (lines []project.Problem, err error) {
+func (s Server) members(ctx context.Context, query project.MemberQuery) (lines []project.OutlineReply, err error) {
 	members, err := workload.Node{Root: s.Root}.Members(ctx)
 	if err != nil {
 		return nil, err
 	}
 	for _, m := range members.Answer(query) {
-		lines = append(lines, project.Problem{Member: &m})
+		lines = append(lines, project.OutlineReply{Member: &m})
 	}
 	return lines, nil
 }
 
 // withOpenedPorts adds to the lines of a plan what "allow deployed" would open.
-func (s Server) withOpenedPorts(outline project.Outline, lines []project.Problem) ([]project.Problem, error) {
+func (s Server) withOpenedPorts(outline project.Outline, lines []project.OutlineReply) ([]project.OutlineReply, error) {
 	for _, service := range outline.Services {
 		added, warning, err := firewall.Host{Root: string(s.Root)}.Foresee(outline.Group, service)
 		if err != nil {
 			return lines, err
 		}
 		if warning != "" {
-			lines = append(lines, project.Problem{Service: service.Name, Text: warning})
+			lines = append(lines, project.OutlineReply{Problem: &project.Problem{Service: service.Name, Text: warning}})
 		}
 		if len(added) > 0 {
 			text := "opens the firewall with '" + strings.Join(added, "' and '") + "'"
-			lines = append(lines, project.Problem{Service: service.Name, Text: text})
+			lines = append(lines, project.OutlineReply{Problem: &project.Problem{Service: service.Name, Text: text}})
 		}
 	}
 	return lines, nil

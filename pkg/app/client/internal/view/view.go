@@ -54,7 +54,7 @@ func (c Cluster) StoredOn(ctx context.Context, name string, node registry.Node) 
 }
 
 // A Foresight is one node's response to Foresee.
-type Foresight = nodeapi.Response[project.Problem]
+type Foresight = nodeapi.Response[project.OutlineReply]
 
 // Foresee returns each node's plan for its outline.
 func (c Cluster) Foresee(ctx context.Context, group string, nodes []registry.Node, outlines map[string]project.Outline) []Foresight {
