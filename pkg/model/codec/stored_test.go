@@ -1,11 +1,16 @@
 package codec_test
 
 import (
+	"crypto/sha256"
+	"encoding/json"
+	"fmt"
 	"os"
+	"path/filepath"
 	"reflect"
 	"slices"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/stretchr/testify/require"
 
@@ -51,4 +56,69 @@ func TestAManifestHasNoNewKey(t *testing.T) {
 			require.True(t, isKnown || field.Anonymous || field.Name == "Unknown", "store %s.%s in project.Terms; see ADR 243", kind, field.Name)
 		}
 	}
+}
+
+// Each release's reader has made its testdata/RELEASE/service-*.json from the keys of testdata/services.yaml that it knew.
+
+func storedService(t *testing.T, name string) (project.Service, string) {
+	t.Helper()
+	text, err := os.ReadFile(filepath.Join("testdata", name))
+	require.NoError(t, err)
+	s, err := project.ParseService(project.Pack(text))
+	require.NoError(t, err, name)
+	return s, string(text)
+}
+
+// 0.9.0 has computed testdata/service-digests.txt. A service's ID is a hash of its bytes, and nodes compare its Summary.
+func TestAStoredServiceKeepsItsBytesAndItsDigests(t *testing.T) {
+	sum := func(value any) string {
+		text, err := json.Marshal(value)
+		require.NoError(t, err)
+		return fmt.Sprintf("%.8x", sha256.Sum256(text))
+	}
+	lines, err := os.ReadFile("testdata/service-digests.txt")
+	require.NoError(t, err)
+	require.NotEmpty(t, lines)
+	for line := range strings.Lines(string(lines)) {
+		name, _, _ := strings.Cut(line, " ")
+		s, stored := storedService(t, name)
+		confined, _ := s.Confined(1 << 30)
+		withoutBackups := s.WithBackupOf(project.Service{})
+		require.Equal(t, line, fmt.Sprintln(
+			name, s.Summary().Digest, sum(s.Summary()), sum(s.Outlined()), sum(s.Stop()), sum(s.Start()), sum(confined), sum(withoutBackups),
+		))
+
+		again, err := json.Marshal(s)
+		require.NoError(t, err)
+		require.Equal(t, stored, string(again))
+		require.Empty(t, s.Unknown, name)
+		for key := range s.Definition {
+			require.NotContains(t, key, "corebox", name)
+		}
+	}
+}
+
+func TestTheSettingsOfAStoredServiceAreFields(t *testing.T) {
+	app, _ := storedService(t, "0.9.0/service-app.json")
+	require.Equal(t, "daily", app.AutoUpdate)
+	require.Equal(t, project.EgressSettings{Metadata: true}, app.EgressSettings)
+	require.Equal(t, "made-up-password", string(app.Password))
+	require.Equal(t, "shop.example.com/api", app.Routes[1].Name())
+	public, err := json.Marshal(app.Routes)
+	require.NoError(t, err)
+	require.NotContains(t, string(public), "password")
+
+	job, _ := storedService(t, "0.7.0/service-job.json")
+	require.Equal(t, 10*time.Minute, job.DeclaredTasks.Job.Timeout)
+	require.Equal(t, []string{"/cache"}, job.DeclaredTasks.BackupOptions.Exclude)
+
+	db, _ := storedService(t, "0.6.0/service-db-stopped.json")
+	require.Equal(t, map[string]project.Owner{"project/owned": {UID: 70, GID: 70, Perm: 0o640}}, db.Owners)
+	require.Empty(t, db.DeclaredTasks.Backup.Schedule)
+	require.Equal(t, "daily", db.BeforeStop.Tasks.Backup.Schedule)
+
+	outline, _ := storedService(t, "0.9.0/service-db-outlined.json")
+	whole, _ := storedService(t, "0.9.0/service-db-stopped.json")
+	require.True(t, outline.IsStopped())
+	require.Equal(t, whole.Summary(), outline.Summary())
 }
