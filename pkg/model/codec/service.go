@@ -80,7 +80,8 @@ func storeService(o *object, settings []Setting) {
 }
 
 func loadService(o *object, settings []Setting) {
-	definition := cmp.Or(o.get[*object]("definition"), &object{})
+	stored := o.get[*object]("definition")
+	definition := cmp.Or(stored, &object{})
 	needs := append(o.take[[]string]("needs"), definition.take[[]string](needsKey)...)
 	for _, s := range settings {
 		o.delete(s.Key)
@@ -90,7 +91,7 @@ func loadService(o *object, settings []Setting) {
 	if len(needs) > 0 {
 		o.set("needs", needs)
 	}
-	o.set("definition", definition)
+	o.set("definition", stored) // which stays null if it was
 	loadPassword(o)
 	loadStop(o)
 }

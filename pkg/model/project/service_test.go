@@ -92,7 +92,7 @@ func TestAServiceKeepsWhatALaterReleaseHasAdded(t *testing.T) {
 
 func TestOnlyTheStoredKeysGiveAServiceSettings(t *testing.T) {
 	s := parse(t, `{"auto-update":"daily","stopped":{},"password":"YQ==","definition":null}`)
-	require.Zero(t, s.Settings)
+	require.Zero(t, s)
 }
 
 func TestAnEditLeavesTheSettingsOfOtherCopies(t *testing.T) {
