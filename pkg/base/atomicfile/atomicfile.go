@@ -4,6 +4,7 @@
 package atomicfile
 
 import (
+	"bytes"
 	"fmt"
 	"os"
 	"path/filepath"
@@ -57,4 +58,12 @@ func SyncDir(dir string) error {
 	}
 	defer d.Close()
 	return d.Sync()
+}
+
+// Update is Write, but leaves a file alone that has the data already. A missing file counts as empty.
+func Update(path string, data []byte, mode os.FileMode) error {
+	if old, _ := os.ReadFile(path); bytes.Equal(old, data) { // Write reports a file that is in the way
+		return nil
+	}
+	return Write(path, data, mode)
 }

@@ -1,7 +1,6 @@
 package hostnet
 
 import (
-	"bytes"
 	"fmt"
 	"net/netip"
 	"os"
@@ -38,10 +37,7 @@ func SetNodes(root string, addresses []netip.Addr) error {
 		}
 	}
 	file := filepath.Join(root, NodesFile)
-	if old, _ := os.ReadFile(file); bytes.Equal(old, text) { // it may be missing
-		return nil
-	}
-	if err := atomicfile.Write(file, text, 0o644); err != nil {
+	if err := atomicfile.Update(file, text, 0o644); err != nil {
 		return fmt.Errorf("cannot store which addresses may connect to private ports: %w", err)
 	}
 	return nil

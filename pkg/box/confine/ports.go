@@ -1,7 +1,6 @@
 package confine
 
 import (
-	"bytes"
 	"encoding/json"
 	"fmt"
 	"net/netip"
@@ -36,13 +35,11 @@ func ReadPorts(root string) Ports {
 // Save replaces the file if it differs. Without applications there is none.
 func (p Ports) Save(root string) (err error) {
 	name := filepath.Join(root, portsFile)
-	text, _ := json.Marshal(p)  // addresses always encode
-	old, _ := os.ReadFile(name) // it may be missing
-	switch {
-	case len(p) == 0:
+	if len(p) == 0 {
 		err = os.RemoveAll(name)
-	case !bytes.Equal(old, text):
-		err = atomicfile.Write(name, text, 0o644)
+	} else {
+		text, _ := json.Marshal(p) // addresses always encode
+		err = atomicfile.Update(name, text, 0o644)
 	}
 	if err != nil {
 		return fmt.Errorf("cannot store the ports of confined applications: %w", err)

@@ -4,7 +4,6 @@
 package rehearsal
 
 import (
-	"bytes"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -61,10 +60,7 @@ func Read(root string) Mark {
 func (m Mark) Save(root string) error {
 	name := filepath.Join(root, File)
 	text, _ := json.Marshal(m) // addresses always encode
-	if old, err := os.ReadFile(name); err == nil && bytes.Equal(old, text) {
-		return nil
-	}
-	if err := atomicfile.Write(name, text, 0o644); err != nil {
+	if err := atomicfile.Update(name, text, 0o644); err != nil {
 		return fmt.Errorf("cannot mark the node as a rehearsal: %w", err)
 	}
 	return nil

@@ -1,7 +1,6 @@
 package firewall
 
 import (
-	"bytes"
 	"encoding/json"
 	"fmt"
 	"net/netip"
@@ -111,10 +110,7 @@ func (h Host) storeMembers(members []Member) error {
 	if err != nil {
 		return err
 	}
-	if old, _ := os.ReadFile(h.path(membersFile)); bytes.Equal(old, text) {
-		return nil
-	}
-	if err := atomicfile.Write(h.path(membersFile), text, 0o644); err != nil {
+	if err := atomicfile.Update(h.path(membersFile), text, 0o644); err != nil {
 		return fmt.Errorf("cannot store the nodes for the next boot: %w", err)
 	}
 	return nil

@@ -1,7 +1,10 @@
 package helpercall
 
 import (
+	"bytes"
 	"context"
+	"encoding/json"
+	"errors"
 	"fmt"
 	"io"
 	"os/exec"
@@ -20,9 +23,7 @@ func ServeTransfer(l projectdir.Local, verb string, conn io.ReadWriter, log io.W
 
 // CleanUp finishes what JournalFile has.
 func CleanUp(ctx context.Context, l projectdir.Local, log io.Writer) error {
-	cmd := helper(ctx, log, project.CleanUpVerb, l.Group)
-	cmd.Env = nodeEnvironment(l.Root)
-	if err := cmd.Run(); err != nil {
+	if err := HelperOnNode(ctx, l.Root, log, project.CleanUpVerb, l.Group).Run(); err != nil {
 		return fmt.Errorf("cannot finish an interrupted move, backup or restore: %w; see the node's log of noded", err)
 	}
 	return nil
@@ -40,4 +41,19 @@ func RunInherited(ctx context.Context, l projectdir.Local, log io.Writer) error 
 	}
 	cmd.Env = nodeEnvironment(l.Root)
 	return cmd.Run()
+}
+
+// Inventory returns the data on the node that has this root directory.
+func Inventory(ctx context.Context, root string, request project.InventoryRequest, log io.Writer) ([]project.Stored, error) {
+	input, _ := json.Marshal(request) // strings always encode
+	cmd := helper(ctx, log, project.InventoryVerb)
+	cmd.Stdin, cmd.Env = bytes.NewReader(input), nodeEnvironment(root)
+	var reply project.InventoryReply
+	if err := call(cmd, &reply); err != nil {
+		return nil, err
+	}
+	if reply.Failure != "" {
+		return nil, errors.New(reply.Failure)
+	}
+	return reply.Stored, nil
 }

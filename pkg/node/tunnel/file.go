@@ -1,7 +1,6 @@
 package tunnel
 
 import (
-	"bytes"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -66,10 +65,7 @@ func (c Config) Save(root string) error {
 	}
 	for _, file := range []string{File, SpareFile} {
 		path := filepath.Join(root, file)
-		if old, err := os.ReadFile(path); err == nil && bytes.Equal(old, text) {
-			continue
-		}
-		if err := atomicfile.Write(path, text, 0o644); err != nil {
+		if err := atomicfile.Update(path, text, 0o644); err != nil {
 			return fmt.Errorf("cannot store the tunnel's peers for the next boot: %w", err)
 		}
 	}

@@ -67,10 +67,7 @@ func Read[T any](l projectdir.Local, name string, into *T) error {
 
 // Write leaves a file that has this content already, so that a node with a full disk can boot.
 func Write(l projectdir.Local, name string, text []byte) error {
-	if old, err := os.ReadFile(l.Path(name)); err == nil && bytes.Equal(old, text) {
-		return nil
-	}
-	return atomicfile.Write(l.Path(name), text, 0o600)
+	return atomicfile.Update(l.Path(name), text, 0o600)
 }
 
 // Load returns an empty record for a project that the node has never had. With an error it returns what it could read.
