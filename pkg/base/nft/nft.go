@@ -5,6 +5,7 @@ package nft
 import (
 	"errors"
 	"fmt"
+	"os"
 	"slices"
 	"time"
 
@@ -21,6 +22,11 @@ func Connect(options ...nftables.ConnOption) (*nftables.Conn, error) {
 		return nil, fmt.Errorf("cannot connect to nftables: %w", err)
 	}
 	return conn, nil
+}
+
+// Inside is Connect for an open network namespace.
+func Inside(namespace *os.File) (*nftables.Conn, error) {
+	return Connect(nftables.WithNetNSFd(int(namespace.Fd())))
 }
 
 // prepareSocket raises the buffers' limits: a transaction is one datagram, and the kernel queues all its responses before

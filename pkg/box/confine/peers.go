@@ -54,7 +54,7 @@ func (l PeerList) set(f addressFamily) *nftables.Set {
 // Watch writes the rules that fill the lists in a network namespace. It keeps the content of Databases.
 // WhileClosed is kept and filled if isClosed is set, and is emptied otherwise.
 func Watch(namespace *os.File, isClosed bool) error {
-	conn, err := nft.Connect(nftables.WithNetNSFd(int(namespace.Fd())))
+	conn, err := nft.Inside(namespace)
 	if err == nil {
 		err = watch(nft.NewWriter(conn, nftables.TableFamilyINet, peersTable), isClosed)
 	}
@@ -109,9 +109,9 @@ func (l PeerList) noteSender(f addressFamily) nft.Action {
 
 // Read returns the servers of the list in a network namespace, with the time since each was last noted.
 func (l PeerList) Read(namespace *os.File) (map[netip.AddrPort]time.Duration, error) {
-	conn, err := nftables.New(nftables.WithNetNSFd(int(namespace.Fd())))
+	conn, err := nft.Inside(namespace)
 	if err != nil {
-		return nil, fmt.Errorf("cannot connect to nftables in the container: %w", err)
+		return nil, err
 	}
 	ages := map[netip.AddrPort]time.Duration{}
 	for _, f := range addressFamilies() {

@@ -1,9 +1,7 @@
 package network
 
 import (
-	"fmt"
 	"net/netip"
-	"os"
 
 	"github.com/google/nftables"
 	"github.com/google/nftables/expr"
@@ -46,14 +44,6 @@ func earlierDNSPorts(conn *nftables.Conn) (ports dnsPorts) {
 		}
 	}
 	return ports
-}
-
-func nftablesIn(namespace *os.File) (*nftables.Conn, error) {
-	conn, err := nftables.New(nftables.WithNetNSFd(int(namespace.Fd())))
-	if err != nil {
-		return nil, fmt.Errorf("cannot connect to nftables in the container: %w", err)
-	}
-	return conn, nil
 }
 
 // redirectDNS leads port 53 to the ports of the server, which were earlier before.

@@ -87,7 +87,7 @@ func (wanted redirects) write(namespace string, before redirects) error {
 		return err
 	}
 	defer func() { _ = file.Close() }()
-	conn, err := nft.Connect(nftables.WithNetNSFd(int(file.Fd())))
+	conn, err := nft.Inside(file)
 	if err != nil {
 		return err
 	}

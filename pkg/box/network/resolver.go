@@ -13,6 +13,7 @@ import (
 	"github.com/miekg/dns"
 	"golang.org/x/sys/unix"
 
+	"github.com/corebox-os/corebox/pkg/base/nft"
 	"github.com/corebox-os/corebox/pkg/base/thread"
 )
 
@@ -108,7 +109,7 @@ func (r *resolver) listen(walled bool) error {
 		_, err := r.open(dnsPorts{53, 53})
 		return err
 	}
-	conn, err := nftablesIn(r.namespace)
+	conn, err := nft.Inside(r.namespace)
 	if err != nil {
 		return err
 	}
