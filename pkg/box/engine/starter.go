@@ -21,10 +21,10 @@ func (e *Engine) NoteStarter(c *Container, unit string) error {
 	c.work.Lock()
 	defer c.work.Unlock()
 	file := e.starterFile(c.Record().ID)
-	if known, _ := os.ReadFile(file); c.removed || string(known) == unit {
+	if c.removed {
 		return nil
 	}
-	return atomicfile.Write(file, []byte(unit), 0o600)
+	return atomicfile.Update(file, []byte(unit), 0o600)
 }
 
 // CheckUnowned fails if a unit or an application would start a container again after it has moved to a destination.

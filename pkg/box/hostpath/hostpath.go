@@ -3,7 +3,6 @@
 package hostpath
 
 import (
-	"bytes"
 	"cmp"
 	"os"
 	"path"
@@ -50,13 +49,10 @@ func WriteTimezone() error {
 	link, _ := os.Readlink("/etc/localtime") // without one the node has UTC
 	_, zone, _ := strings.Cut(link, "zoneinfo/")
 	text := []byte(cmp.Or(zone, "UTC") + "\n")
-	if old, _ := os.ReadFile(Timezone); bytes.Equal(old, text) { // it is missing at first
-		return nil
-	}
 	if err := os.MkdirAll(path.Dir(Timezone), 0o755); err != nil {
 		return err
 	}
-	return atomicfile.Write(Timezone, text, 0o644)
+	return atomicfile.Update(Timezone, text, 0o644)
 }
 
 // IsReadOnly reports whether a path is, or would be, on a read-only file system.

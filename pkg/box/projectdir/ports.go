@@ -6,7 +6,6 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
-	"slices"
 	"strings"
 
 	"github.com/corebox-os/corebox/pkg/base/atomicfile"
@@ -23,10 +22,7 @@ func (l Local) UnusedPorts() []string {
 
 // SetUnusedPorts writes nothing if nothing changes.
 func (l Local) SetUnusedPorts(names []string) error {
-	if slices.Equal(names, l.UnusedPorts()) {
-		return nil
-	}
-	return atomicfile.Write(l.Path(unusedPortsFile), []byte(strings.Join(names, "\n")), 0o600)
+	return atomicfile.Update(l.Path(unusedPortsFile), []byte(strings.Join(names, "\n")), 0o600)
 }
 
 // workedPortsDir has an empty file for each port that HasWorked.

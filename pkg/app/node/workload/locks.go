@@ -1,7 +1,6 @@
 package workload
 
 import (
-	"bytes"
 	"encoding/json"
 	"os"
 
@@ -43,12 +42,9 @@ func (w *Watch) publishLocks(findings []condition.Finding) error {
 	if len(verdicts) == 0 {
 		return os.RemoveAll(name)
 	}
-	text, _ := json.Marshal(verdicts)                        // strings always encode
-	if old, _ := os.ReadFile(name); bytes.Equal(old, text) { // it may be missing
-		return nil
-	}
+	text, _ := json.Marshal(verdicts) // strings always encode
 	if err := os.MkdirAll(w.Root.Path(project.RunDir), 0o755); err != nil {
 		return err
 	}
-	return atomicfile.Write(name, text, 0o644)
+	return atomicfile.Update(name, text, 0o644)
 }

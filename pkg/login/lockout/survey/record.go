@@ -1,7 +1,6 @@
 package survey
 
 import (
-	"bytes"
 	"encoding/json"
 	"os"
 	"path/filepath"
@@ -100,11 +99,8 @@ func write[T stored](root, name string, value T) error {
 		return err
 	}
 	file := filepath.Join(root, name)
-	if old, _ := os.ReadFile(file); bytes.Equal(old, text) { // it may be missing
-		return nil
-	}
 	if err := os.MkdirAll(filepath.Dir(file), 0o755); err != nil {
 		return err
 	}
-	return atomicfile.Write(file, text, 0o600)
+	return atomicfile.Update(file, text, 0o600)
 }
