@@ -5,6 +5,7 @@ package nft
 import (
 	"errors"
 	"fmt"
+	"net/netip"
 	"os"
 	"slices"
 	"time"
@@ -111,6 +112,24 @@ func (w Writer) AddElements(set *nftables.Set, elements []nftables.SetElement) e
 func Ports(numbers ...uint16) (elements []nftables.SetElement) {
 	for _, number := range numbers {
 		elements = append(elements, nftables.SetElement{Key: Port(number)})
+	}
+	return elements
+}
+
+// AddressType returns the type of a set of addresses.
+func AddressType(isIPv6 bool) nftables.SetDatatype {
+	if isIPv6 {
+		return nftables.TypeIP6Addr
+	}
+	return nftables.TypeIPAddr
+}
+
+// Addresses returns the elements of a set of AddressType. It leaves out those of the other family.
+func Addresses(isIPv6 bool, addresses []netip.Addr) (elements []nftables.SetElement) {
+	for _, address := range addresses {
+		if address.Is6() == isIPv6 {
+			elements = append(elements, nftables.SetElement{Key: address.AsSlice()})
+		}
 	}
 	return elements
 }

@@ -110,17 +110,8 @@ func floatingAddresses(c tunnel.Config) (all []netip.Addr) {
 
 // addAddresses leaves out those of the other family.
 func (w writer) addAddresses(id uint32, name string, addresses []netip.Addr) error {
-	set := &nftables.Set{Table: w.Table, ID: id, Name: name, KeyType: nftables.TypeIPAddr}
-	if w.IsIPv6() {
-		set.KeyType = nftables.TypeIP6Addr
-	}
-	var elements []nftables.SetElement
-	for _, address := range addresses {
-		if address.Is6() == w.IsIPv6() {
-			elements = append(elements, nftables.SetElement{Key: address.AsSlice()})
-		}
-	}
-	return w.AddSet(set, elements)
+	set := &nftables.Set{Table: w.Table, ID: id, Name: name, KeyType: nft.AddressType(w.IsIPv6())}
+	return w.AddSet(set, nft.Addresses(w.IsIPv6(), addresses))
 }
 
 func (w writer) addPorts(id uint32, name string, ports []uint16) error {

@@ -4,7 +4,6 @@ import (
 	"net/netip"
 	"strings"
 
-	"github.com/google/nftables"
 	"github.com/google/nftables/expr"
 
 	"github.com/corebox-os/corebox/pkg/base/nft"
@@ -25,13 +24,6 @@ const (
 	ipv4 family = "ipv4"
 	ipv6 family = "ipv6"
 )
-
-func (f family) addressType() nftables.SetDatatype {
-	if f == ipv4 {
-		return nftables.TypeIPAddr
-	}
-	return nftables.TypeIP6Addr
-}
 
 func (f family) has(address netip.Addr) bool { return address.Is4() == (f == ipv4) }
 

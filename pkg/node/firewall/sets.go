@@ -79,13 +79,7 @@ func nodeSet(f family, selector labels.Selector, addresses []netip.Addr) set {
 
 // addressSet returns a set of those addresses that are of a family.
 func addressSet(name string, f family, addresses []netip.Addr) set {
-	s := set{name: name, key: f.addressType()}
-	for _, address := range addresses {
-		if f.has(address) {
-			s.elements = append(s.elements, nftables.SetElement{Key: address.AsSlice()})
-		}
-	}
-	return s
+	return set{name: name, key: nft.AddressType(f == ipv6), elements: nft.Addresses(f == ipv6, addresses)}
 }
 
 func byteSet(name string, key nftables.SetDatatype, values ...byte) set {
@@ -116,7 +110,7 @@ func networkSet(rule string, f family, networks []netip.Prefix) set {
 		}
 		spans = append(spans, span{network.Addr().AsSlice(), last})
 	}
-	return set{name: f.setName(rule), key: f.addressType(), interval: true, elements: intervals(spans)}
+	return set{name: f.setName(rule), key: nft.AddressType(f == ipv6), interval: true, elements: intervals(spans)}
 }
 
 // A span is the big-endian numbers from first to last, which have the same size.
