@@ -14,41 +14,6 @@ import (
 	"github.com/corebox-os/corebox/pkg/model/advice"
 )
 
-// A Kind says what a finding is about. It is also how the finding's topic begins. A node may report kinds that are not
-// named here, such as "clock".
-type Kind string
-
-// The kinds.
-const (
-	Workload    Kind = "workload" // a container or a unit does not run as it should
-	Check       Kind = "service"  // a service fails the check of service discovery
-	Lock        Kind = "lock"
-	Template    Kind = "template"
-	Backup      Kind = "backup"
-	Job         Kind = "job"
-	Data        Kind = "data of" // a move or a restore has left services stopped
-	Domain      Kind = "https"
-	Site        Kind = "site"  // a visitor gets no page, although the proxy serves the domain
-	Records     Kind = "dns"   // a domain does not lead to a proxy
-	Name        Kind = "name"  // a name on a network leads a client to the wrong server
-	Image       Kind = "image" // auto-update cannot follow a tag
-	Rollout     Kind = "rollout"
-	Placement   Kind = "placement"
-	Secrets     Kind = "secrets"
-	Disk        Kind = "disk"
-	Store       Kind = "store"
-	Replica     Kind = "replica" // the node's own kvd is not ready
-	Health      Kind = "failed health checks"
-	HealthCheck Kind = "health check" // a single health check, as notifications report it
-	Down        Kind = "down"
-	Unreachable Kind = "unreachable"
-	Tunnel      Kind = "tunnel"    // traffic between two nodes is in clear, or does not arrive
-	OpenPort    Kind = "open port" // a deploy would keep it to the cluster
-	Isolation   Kind = "isolation" // an application lacks the filters that a deploy would give it
-	Further     Kind = "further"   // it stands for the findings that a node has cut from a long list
-	Unknown     Kind = "unknown"   // nobody could look
-)
-
 // A Severity says how much a finding counts.
 type Severity string
 
@@ -112,8 +77,8 @@ func (f Finding) Conceals(s Scope) bool {
 
 // New returns a problem without a remedy of its own.
 func New(topic, cause string) Finding {
-	for _, kind := range []Kind{Workload, Check, Lock, Template, Backup, Job, Data, Domain, Site, Records, Name, Image, Disk, Store, Tunnel, Further} {
-		if name, isOfKind := strings.CutPrefix(topic, string(kind)+" "); isOfKind {
+	for kind, traits := range kinds() {
+		if name, isOfKind := strings.CutPrefix(topic, string(kind)+" "); isOfKind && traits.IsNamed {
 			return Finding{Kind: kind, Subject: Subject{Name: name}, Cause: cause}
 		}
 	}

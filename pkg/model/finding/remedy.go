@@ -111,27 +111,8 @@ func (f Finding) usualCommand() Command {
 	if f.Application != "" && f.Kind != Domain {
 		return Appctl("status", f.Application)
 	}
-	switch f.Kind {
-	case Workload, Further:
-		return Nodectl("ps", "--all")
-	case Check, Template:
-		return OnNode("nodectl", "services", "--local")
-	case Lock:
-		return Nodectl("locks")
-	case Domain:
-		return Appctl("https", "")
-	case Down:
-		return Nodectl("nodes")
-	case Disk:
-		return OnNode("df", "-h")
-	case Store, Replica:
-		return OnNode("journalctl", "-u", "kvd")
-	case Health:
-		return OnNode("nodectl", "health")
-	case "firewall":
-		return OnNode("nodectl", "firewall")
-	case "notifications":
-		return Nodectl("notify")
+	if next := f.Kind.Traits().Next; next.Program != "" {
+		return next
 	}
 	return OnNode("journalctl", "-u", "noded")
 }

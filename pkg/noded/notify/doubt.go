@@ -25,21 +25,7 @@ func (v view) isPending(subject string) bool {
 
 // isHiddenBy reports whether a finding says that the problem's node does not look at it.
 func (t told) isHiddenBy(f finding.Finding) bool {
-	return f.Node == t.Node && (f.Conceals(t.Scope) || slices.Contains(unwatched(f.Topic()), t.Scope.Kind))
-}
-
-// unwatched returns the kinds that a node cannot find while it has a finding about its own means of finding them. They
-// are not in the finding's Hides, with which it would count against every rollout on the node.
-func unwatched(topic string) []finding.Kind {
-	switch topic {
-	case "discovery failed":
-		return []finding.Kind{finding.Check, finding.Template, finding.Lock}
-	case "https failed":
-		return []finding.Kind{finding.Domain}
-	case string(finding.Replica):
-		return []finding.Kind{finding.Store}
-	}
-	return nil
+	return f.Node == t.Node && (f.Conceals(t.Scope) || f.Topic() == t.Scope.Kind.Traits().HiddenBy)
 }
 
 // continuesAs reports whether a finding says that the problem's subject does not work, or is not known to.

@@ -162,7 +162,7 @@ func (r Runner) report(c *facts.Change, p plan.Plan, v verdict) error {
 // mayBeOutdated reports whether a finding is about a backup or a job that a plan has just run or restored. A node takes
 // some seconds to withdraw it, and its remedy would be wrong by then. The same holds for an exposure, which the plan has named if it changes.
 func mayBeOutdated(f finding.Finding, p plan.Plan) bool {
-	if f.Kind == finding.OpenPort || f.Kind == finding.Isolation {
+	if f.Kind.Traits().IsExposure {
 		return true
 	}
 	isAboutRun := f.Kind == finding.Backup || f.Kind == finding.Job

@@ -99,10 +99,10 @@ func concerning(group string, findings []finding.Finding) (all []finding.Finding
 		if f.Severity != finding.Problem || f.Application != "" && f.Application != group {
 			continue
 		}
-		switch f.Kind {
-		case finding.Workload, finding.Check, finding.Template:
+		switch {
+		case f.Kind.Traits().IsOfConfig:
 			all = append(all, f)
-		case finding.Health:
+		case f.Kind == finding.Health:
 			for _, check := range f.Checks {
 				all = append(all, finding.Finding{Kind: finding.HealthCheck, Subject: finding.Subject{Name: check}, Cause: "it fails"})
 			}

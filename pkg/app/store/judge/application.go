@@ -109,7 +109,7 @@ func (a *Application) judgeMember(f Facts, m rollout.Member) {
 		a.add(finding.Warning, about.WithStoredText(m.Node+": "+m.Kept))
 	}
 	for _, reported := range Node(m.Node, f.Nodes[m.Node]) { // backups, jobs, repairs and moves
-		isOurs := reported.Application == a.Name && !isAboutInstance(reported) && !isExposure(reported)
+		isOurs := reported.Application == a.Name && !isAboutInstance(reported) && !reported.Kind.Traits().IsExposure
 		hidesOurs := reported.Kind == finding.Further && reported.Conceals(finding.Scope{Kind: finding.Backup, Application: a.Name})
 		if isOurs && reported.Kind == finding.Name {
 			a.add(reported.Severity, reported)

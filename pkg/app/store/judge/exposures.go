@@ -6,16 +6,12 @@ import (
 	"github.com/corebox-os/corebox/pkg/model/finding"
 )
 
-func isExposure(f finding.Finding) bool {
-	return f.Kind == finding.OpenPort || f.Kind == finding.Isolation
-}
-
 // WithExposuresOfGroups turns what the nodes report of exposures into findings of their applications, each only once.
 // An open port becomes a problem. It is none of a node, so it holds up no rollout, reboot or upgrade.
 func WithExposuresOfGroups(all []finding.Finding) (merged []finding.Finding) {
 	var exposures []finding.Finding
 	for _, f := range all {
-		if !isExposure(f) {
+		if !f.Kind.Traits().IsExposure {
 			merged = append(merged, f)
 			continue
 		}
@@ -40,6 +36,6 @@ func (a *Application) judgeExposures(f Facts) {
 	for _, m := range f.Members {
 		reported = append(reported, Node(m.Node, f.Nodes[m.Node])...)
 	}
-	reported = slices.DeleteFunc(reported, func(r finding.Finding) bool { return !isExposure(r) || r.Application != a.Name })
+	reported = slices.DeleteFunc(reported, func(r finding.Finding) bool { return !r.Kind.Traits().IsExposure || r.Application != a.Name })
 	a.Findings = append(a.Findings, WithExposuresOfGroups(reported)...)
 }
