@@ -22,7 +22,8 @@ const (
 	OutOfMemory Code = "out-of-memory"
 	Unhealthy   Code = "unhealthy"
 	NoImage     Code = "no-image"
-	NoDisk      Code = "no-disk" // to restore data to
+	NoLookup    Code = "no-lookup" // of an image's tag
+	NoDisk      Code = "no-disk"   // to restore data to
 
 	BadSnapshot Code = "bad-snapshot" // another snapshot may work
 	Damaged     Code = "damaged"      // the repository of backups

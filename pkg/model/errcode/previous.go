@@ -16,6 +16,7 @@ var previousPhrases = []struct {
 	{"the data of the snapshot does not work: ", BadSnapshot},
 	{"'appctl backups DESTINATION' repairs it", NeedsRepair},
 	{"the repository is damaged; ", Damaged},
+	{"the cluster cannot tell whether its tag has moved", NoLookup},
 	{"the data has shrunk", Shrunk},
 	{"cannot apply the delta", BadDelta},
 	{"holds 0 signed payloads", BadDelta},

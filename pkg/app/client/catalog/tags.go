@@ -4,15 +4,16 @@ import (
 	"cmp"
 	"context"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"io"
 	"slices"
-	"strings"
 	"time"
 
 	"github.com/corebox-os/corebox/pkg/app/client/plan"
 	"github.com/corebox-os/corebox/pkg/app/rollout"
 	"github.com/corebox-os/corebox/pkg/app/store/keys"
+	"github.com/corebox-os/corebox/pkg/model/errcode"
 	"github.com/corebox-os/corebox/pkg/model/finding"
 	"github.com/corebox-os/corebox/pkg/model/layout"
 	"github.com/corebox-os/corebox/pkg/model/project"
@@ -23,20 +24,23 @@ import (
 // TagChecks + GROUP has a TagCheck by service. Everybody can read it.
 const TagChecks = layout.Rollouts + "tags/"
 
-// LookupFailed begins a report, and is followed by the cause.
-const LookupFailed = "the cluster cannot tell whether its tag has moved"
-
 // A TagCheck is the last look at a service's tag.
 type TagCheck struct {
-	At     time.Time `json:"at"`
-	Digest string    `json:"digest"`           // that the service had then
-	Report string    `json:"report,omitempty"` // why it has kept that
+	At     time.Time    `json:"at"`
+	Digest string       `json:"digest"`           // that the service had then
+	Report string       `json:"report,omitempty"` // why it has kept that
+	Code   errcode.Code `json:"code,omitempty"`   // of Report
 	// Tried are the digests that it was given. An image that has failed, or was rolled back, does not come again.
 	Tried []string `json:"tried,omitempty"`
 
 	// Candidate is the project.Lookup.Content that the tag of a service with data has had for at least Age.
 	Candidate string        `json:"candidate,omitempty"`
 	Age       time.Duration `json:"age,omitempty"`
+}
+
+// HasLookupFailed reports whether the registry could not be asked.
+func (t TagCheck) HasLookupFailed() bool {
+	return errors.Is(t.Code.Received(t.Report), errcode.NoLookup)
 }
 
 // ReadTagChecks returns what auto-update has last found, by service.
@@ -77,7 +81,7 @@ func (c *Catalog) MovedTags(ctx context.Context, name string) (all []finding.Fin
 		return nil, err
 	}
 	lookups, err := c.LookUp(ctx, name, p.Services, project.LoadRequest{LookUpWithin: 10 * time.Second, OnlyDigests: true})
-	all = c.failedLookups(name)
+	all = c.failedLookups(name, checks)
 	for _, s := range p.Services {
 		f := finding.Finding{Kind: finding.Image, Severity: finding.Warning, Who: "service " + s.Name + ":"}
 		f.Subject = finding.Subject{Application: name, Service: s.Name, Name: s.Name}
@@ -116,9 +120,9 @@ func (c *Catalog) willUpdateData(ctx context.Context, p Project, s project.Servi
 }
 
 // failedLookups returns the lookups that have failed for auto-update. A node may not reach a registry that the workstation does.
-func (c *Catalog) failedLookups(group string) (all []finding.Finding) {
+func (c *Catalog) failedLookups(group string, checks map[string]TagCheck) (all []finding.Finding) {
 	for _, f := range finding.FromStoredWarnings(c.Warnings[group], group) {
-		if f.Topic() == "images" || strings.HasPrefix(f.Cause, LookupFailed) {
+		if f.Topic() == "images" || checks[f.Name].HasLookupFailed() {
 			f.Who = f.Topic() + ":"
 			all = append(all, f)
 		}

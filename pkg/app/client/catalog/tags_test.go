@@ -7,6 +7,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/corebox-os/corebox/pkg/app/store/records"
+	"github.com/corebox-os/corebox/pkg/model/errcode"
 	"github.com/corebox-os/corebox/pkg/model/finding"
 	"github.com/corebox-os/corebox/pkg/model/project"
 )
@@ -22,6 +23,7 @@ func TestAdviceOnATagHoldsForEachPullPolicy(t *testing.T) {
 
 func TestOnlyTheFailedLookupsOfAutoUpdateAreRepeated(t *testing.T) {
 	c := New(records.New(), nil)
-	c.Warnings = map[string]map[string]string{"shop": {"image web": LookupFailed + ": connection refused", "image db": "its tag has moved"}}
-	require.Equal(t, "[image web: "+LookupFailed+": connection refused]", fmt.Sprint(c.failedLookups("shop")))
+	c.Warnings = map[string]map[string]string{"shop": {"image web": "connection refused", "image db": "its tag has moved"}}
+	checks := map[string]TagCheck{"web": {Report: "connection refused", Code: errcode.NoLookup}, "db": {Report: "its tag has moved", Code: errcode.Other}}
+	require.Equal(t, "[image web: connection refused]", fmt.Sprint(c.failedLookups("shop", checks)))
 }

@@ -27,6 +27,7 @@ import (
 	"github.com/corebox-os/corebox/pkg/base/clock"
 	"github.com/corebox-os/corebox/pkg/base/cron"
 	"github.com/corebox-os/corebox/pkg/base/redact"
+	"github.com/corebox-os/corebox/pkg/model/errcode"
 	"github.com/corebox-os/corebox/pkg/model/finding"
 	"github.com/corebox-os/corebox/pkg/model/layout"
 	"github.com/corebox-os/corebox/pkg/model/project"
@@ -36,7 +37,7 @@ import (
 
 const (
 	autoUpdateInterval = 20 * time.Second
-	// lookupRetry replaces a longer schedule after catalog.LookupFailed.
+	// lookupRetry replaces a longer schedule after a lookup has failed.
 	lookupRetry   = time.Hour
 	notTriedAgain = "its tag has moved to an image that has failed or was rolled back, and " + finding.NotTriedAgain + "; this warning ends when the tag moves on, or with a deploy without auto-update"
 	// autoUpdateNote is followed by the names of the services.
@@ -275,7 +276,7 @@ func dueServices(services []project.Service, checks map[string]catalog.TagCheck,
 			continue
 		}
 		last := checks[s.Name]
-		isRetry := strings.HasPrefix(last.Report, catalog.LookupFailed) && now.Sub(last.At) >= lookupRetry
+		isRetry := last.HasLookupFailed() && now.Sub(last.At) >= lookupRetry
 		isFromTheFuture := last.At.Sub(now) > time.Hour // a clock was wrong
 		if isRetry || isFromTheFuture || !schedule.Next(last.At).After(now) {
 			due = append(due, s)
@@ -309,10 +310,10 @@ func (c tags) pastDigests(ctx context.Context, group, name string) (digests []st
 
 // nextCheck decides whether a service takes what its tag stands for now. why is its obstacle, or "".
 func nextCheck(t catalog.TagCheck, s project.Service, found project.Lookup, why string, past []string) (_ catalog.TagCheck, takes bool) {
-	t.Digest, t.Report = s.ImageDigest(), ""
+	t.Digest, t.Report, t.Code = s.ImageDigest(), "", errcode.Other
 	switch digest := s.WithImage(found.Image).ImageDigest(); {
 	case found.Failure != "":
-		t.Report = describeLookupFailure(s, found.Failure)
+		t.Report, t.Code = describeLookupFailure(s, found.Failure), errcode.NoLookup
 	case digest == t.Digest:
 	case why != "":
 		t.Report = notUpdated + why
@@ -329,7 +330,7 @@ func nextCheck(t catalog.TagCheck, s project.Service, found project.Lookup, why 
 // describeLookupFailure is for a text that everybody can read.
 func describeLookupFailure(s project.Service, failure string) string {
 	cause := project.Redact(redact.URLs(failure), project.HiddenOf("", s))
-	return fmt.Sprintf("%s: %s: %.300s", catalog.LookupFailed, s.Tag(), cause)
+	return fmt.Sprintf("the cluster cannot tell whether its tag has moved: %s: %.300s", s.Tag(), cause)
 }
 
 // afterAttempt notes the attempt to store a revision with an image, which has some digests. Most errors could quote the

@@ -81,5 +81,6 @@ func TestAFailedUpdateHasOneWarningThatOutlastsTheCoordinator(t *testing.T) {
 func TestAFailedLookupHasItsCause(t *testing.T) {
 	web := project.Service{Name: "web", Images: []project.Image{{Name: "registry.test/app:1"}}, Hidden: []string{"hidden-canary"}}
 	check, _ := nextCheck(catalog.TagCheck{}, web, project.Lookup{Failure: "hidden-canary: connection refused"}, "", nil)
-	require.Equal(t, catalog.LookupFailed+": registry.test/app:1: [redacted]: connection refused", check.Report)
+	require.Equal(t, "the cluster cannot tell whether its tag has moved: registry.test/app:1: [redacted]: connection refused", check.Report)
+	require.True(t, check.HasLookupFailed())
 }
