@@ -31,7 +31,10 @@ var readersOfErrors = map[string]string{
 
 // searchesAnError reports whether a node passes x.Error() to a function that searches a text, or compares it with a literal.
 func searchesAnError(node ast.Node) bool {
-	isText := func(e ast.Expr) bool { return strings.HasSuffix(types.ExprString(e), ".Error()") }
+	isText := func(e ast.Expr) bool {
+		_, isCall := e.(*ast.CallExpr)
+		return isCall && strings.HasSuffix(types.ExprString(e), ".Error()")
+	}
 	switch n := node.(type) {
 	case *ast.CallExpr:
 		return slices.ContainsFunc(n.Args, isText) && searches.MatchString(types.ExprString(n.Fun))
