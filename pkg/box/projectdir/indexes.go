@@ -1,14 +1,13 @@
 package projectdir
 
 import (
-	"encoding/json"
 	"errors"
 	"io/fs"
 	"os"
 	"path/filepath"
 	"strings"
 
-	"github.com/corebox-os/corebox/pkg/base/atomicfile"
+	"github.com/corebox-os/corebox/pkg/base/jsonfile"
 	"github.com/corebox-os/corebox/pkg/model/project"
 )
 
@@ -21,11 +20,11 @@ func (l Local) Indexes() map[string]project.Indexes {
 	entries, _ := os.ReadDir(l.Path(indexesDir)) // most groups have none
 	for _, entry := range entries {
 		var x project.Indexes
-		text, err := os.ReadFile(l.Path(indexesDir, entry.Name()))
+		err := jsonfile.Read(l.Path(indexesDir, entry.Name()), &x)
 		if errors.Is(err, fs.ErrNotExist) || strings.HasPrefix(entry.Name(), ".") { // it is being replaced
 			continue
 		}
-		if err != nil || json.Unmarshal(text, &x) != nil {
+		if err != nil {
 			x = project.Indexes{IsDue: true}
 		}
 		all[entry.Name()] = x
@@ -42,12 +41,8 @@ func (l Local) SetIndexes(service string, x project.Indexes) error {
 		}
 		return nil
 	}
-	text, err := json.Marshal(x)
-	if err != nil {
-		return err
-	}
 	if err := os.MkdirAll(filepath.Dir(name), 0o700); err != nil {
 		return err
 	}
-	return atomicfile.Write(name, text, 0o600)
+	return jsonfile.Write(name, x, 0o600)
 }

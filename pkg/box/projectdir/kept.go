@@ -1,12 +1,9 @@
 package projectdir
 
 import (
-	"encoding/json"
-	"errors"
-	"fmt"
-	"io/fs"
 	"os"
 
+	"github.com/corebox-os/corebox/pkg/base/jsonfile"
 	"github.com/corebox-os/corebox/pkg/model/project"
 )
 
@@ -17,15 +14,8 @@ type Remains struct {
 }
 
 // Remains returns the zero value for a group that the node has never had.
-func (l Local) Remains() (record Remains, err error) {
-	text, err := os.ReadFile(l.Path(project.StateFile))
-	if err == nil {
-		err = json.Unmarshal(text, &record)
-	}
-	if err != nil && !errors.Is(err, fs.ErrNotExist) {
-		return Remains{}, fmt.Errorf("cannot read %s: %w", l.Path(project.StateFile), err)
-	}
-	return record, nil
+func (l Local) Remains() (Remains, error) {
+	return jsonfile.ReadOptional[Remains](l.Path(project.StateFile))
 }
 
 // KeptDefinitions returns the definitions of failed revisions that services still run with, by service.

@@ -1,7 +1,6 @@
 package projectdir
 
 import (
-	"encoding/json"
 	"errors"
 	"io/fs"
 	"os"
@@ -10,6 +9,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/corebox-os/corebox/pkg/base/jsonfile"
 	"github.com/corebox-os/corebox/pkg/model/lockfile"
 	"github.com/corebox-os/corebox/pkg/model/project"
 )
@@ -17,8 +17,7 @@ import (
 // JudgeLock returns the last LockVerdict. It does not block. A lock that no Compose service has gets nil twice.
 func JudgeLock(root, lock string) (cannotStart, broken error) {
 	var all map[string]project.LockVerdict
-	text, _ := os.ReadFile(filepath.Join(root, project.LocksFile)) // it is missing until the first problem
-	_ = json.Unmarshal(text, &all)
+	_ = jsonfile.Read(filepath.Join(root, project.LocksFile), &all) // it is missing until the first problem
 	if reason := all[lock].CannotStart; reason != "" {
 		cannotStart = errors.New(reason)
 	}
@@ -43,8 +42,7 @@ func HeldSince(root, lock string) time.Time {
 // GroupsOnTrial returns the groups whose assignments may still be reverted. Package provision writes the file.
 func GroupsOnTrial(root string) (groups []string) {
 	var changes []struct{ Path string }
-	text, _ := os.ReadFile(filepath.Join(root, "/var/lib/corebox/config/undo.json")) // it exists only during a trial
-	_ = json.Unmarshal(text, &changes)
+	_ = jsonfile.Read(filepath.Join(root, "/var/lib/corebox/config/undo.json"), &changes) // it exists only during a trial
 	for _, c := range changes {
 		if group, isAssignment := project.GroupOf(c.Path); isAssignment {
 			groups = append(groups, group)

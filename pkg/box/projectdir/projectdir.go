@@ -3,13 +3,13 @@
 package projectdir
 
 import (
-	"encoding/json"
 	"errors"
 	"fmt"
 	"io/fs"
 	"os"
 	"path/filepath"
 
+	"github.com/corebox-os/corebox/pkg/base/jsonfile"
 	"github.com/corebox-os/corebox/pkg/model/project"
 )
 
@@ -37,12 +37,9 @@ func (l Local) DefinitionPath(id string) string { return l.Path("parts", id) }
 // Assignment has no services if the node is not in the group.
 func (l Local) Assignment() (project.Assignment, error) {
 	var a project.Assignment
-	text, err := os.ReadFile(filepath.Join(l.Root, project.AssignmentPath(l.Group)))
+	err := jsonfile.Read(filepath.Join(l.Root, project.AssignmentPath(l.Group)), &a)
 	if errors.Is(err, fs.ErrNotExist) {
 		return a, nil
-	}
-	if err == nil {
-		err = json.Unmarshal(text, &a)
 	}
 	if err != nil {
 		return a, fmt.Errorf("cannot read the services of group %s: %w", l.Group, err)

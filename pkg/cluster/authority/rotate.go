@@ -9,6 +9,7 @@ import (
 
 	clientv3 "go.etcd.io/etcd/client/v3"
 
+	"github.com/corebox-os/corebox/pkg/base/clock"
 	"github.com/corebox-os/corebox/pkg/cluster/pki"
 	"github.com/corebox-os/corebox/pkg/cluster/registry"
 	"github.com/corebox-os/corebox/pkg/cluster/trust"
@@ -170,10 +171,8 @@ func (a Authority) await(ctx context.Context, done func(context.Context, []regis
 		if finished {
 			return nil
 		}
-		select {
-		case <-ctx.Done():
+		if !clock.Sleep(ctx, 300*time.Millisecond) {
 			return ctx.Err()
-		case <-time.After(300 * time.Millisecond):
 		}
 	}
 }

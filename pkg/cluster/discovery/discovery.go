@@ -20,6 +20,7 @@ import (
 	clientv3 "go.etcd.io/etcd/client/v3"
 
 	"github.com/corebox-os/corebox/pkg/base/atomicfile"
+	"github.com/corebox-os/corebox/pkg/base/clock"
 	"github.com/corebox-os/corebox/pkg/box/projectdir"
 	"github.com/corebox-os/corebox/pkg/cluster/discovery/internal/boxwatch"
 	"github.com/corebox-os/corebox/pkg/cluster/discovery/internal/fence"
@@ -176,10 +177,8 @@ func (d *daemon) writeStatus(ctx context.Context) {
 			d.Log.WithError(err).Warn("cannot write the status of service discovery")
 		}
 		d.awaitChange(ctx, onTrial)
-		select {
-		case <-ctx.Done():
+		if !clock.Sleep(ctx, 100*time.Millisecond) { // changes come in bursts
 			return
-		case <-time.After(100 * time.Millisecond): // changes come in bursts
 		}
 	}
 }

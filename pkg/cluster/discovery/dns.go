@@ -16,6 +16,7 @@ import (
 
 	"github.com/miekg/dns"
 
+	"github.com/corebox-os/corebox/pkg/base/clock"
 	"github.com/corebox-os/corebox/pkg/box/rehearsal"
 	"github.com/corebox-os/corebox/pkg/cluster/discovery/internal/dirwatch"
 	"github.com/corebox-os/corebox/pkg/cluster/discovery/internal/nameserver"
@@ -104,10 +105,7 @@ func (d *daemon) listen(ctx context.Context, c nodedconf.DNS) {
 			if ctx.Err() == nil {
 				report(topic, err)
 			}
-			select {
-			case <-ctx.Done():
-			case <-time.After(2 * time.Second):
-			}
+			clock.Sleep(ctx, 2*time.Second)
 		}
 	}
 	if c.Disabled {

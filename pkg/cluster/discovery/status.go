@@ -2,17 +2,16 @@ package discovery
 
 import (
 	"cmp"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"io/fs"
 	"maps"
-	"os"
 	"slices"
 	"sync"
 
 	"github.com/sirupsen/logrus"
 
+	"github.com/corebox-os/corebox/pkg/base/jsonfile"
 	"github.com/corebox-os/corebox/pkg/cluster/discovery/internal/registrar"
 	"github.com/corebox-os/corebox/pkg/cluster/local"
 )
@@ -40,14 +39,10 @@ type Problem struct {
 // ReadStatus returns what noded last wrote.
 func ReadStatus(root local.Root) (Status, error) {
 	var s Status
-	data, err := os.ReadFile(root.Path(statusFile))
+	err := jsonfile.Read(root.Path(statusFile), &s)
 	if errors.Is(err, fs.ErrNotExist) {
 		return s, errors.New("noded is not running; see 'systemctl status noded'")
 	}
-	if err != nil {
-		return s, err
-	}
-	err = json.Unmarshal(data, &s)
 	return s, err
 }
 

@@ -6,9 +6,9 @@ import (
 	"fmt"
 	"io/fs"
 	"net/netip"
-	"os"
 
 	"github.com/corebox-os/corebox/pkg/base/atomicfile"
+	"github.com/corebox-os/corebox/pkg/base/jsonfile"
 	"github.com/corebox-os/corebox/pkg/cluster/registry"
 )
 
@@ -36,12 +36,9 @@ type State struct {
 // State returns ErrAlone on a node that has not joined.
 func (r Root) State() (State, error) {
 	var s State
-	data, err := os.ReadFile(r.Path(StateFile))
+	err := jsonfile.Read(r.Path(StateFile), &s)
 	if errors.Is(err, fs.ErrNotExist) {
 		return s, ErrAlone
-	}
-	if err == nil {
-		err = json.Unmarshal(data, &s)
 	}
 	if err == nil && s.Format != 1 {
 		err = fmt.Errorf("format %d is not supported by this release", s.Format)
@@ -86,7 +83,7 @@ const (
 // Report returns what noded last said.
 func (r Root) Report() Report {
 	var report Report
-	if data, err := os.ReadFile(r.Path(ReportFile)); err != nil || json.Unmarshal(data, &report) != nil {
+	if jsonfile.Read(r.Path(ReportFile), &report) != nil {
 		return Report{Phase: Stopped, Reason: "noded is not running"}
 	}
 	return report

@@ -15,6 +15,8 @@ import (
 	"go.etcd.io/etcd/api/v3/mvccpb"
 	clientv3 "go.etcd.io/etcd/client/v3"
 	"google.golang.org/grpc"
+
+	"github.com/corebox-os/corebox/pkg/base/clock"
 )
 
 const (
@@ -144,10 +146,8 @@ func Follow(ctx context.Context, client *clientv3.Client, r Range, f Follower) {
 		if pause == shortest {
 			f.Failed(err)
 		}
-		select {
-		case <-ctx.Done():
+		if !clock.Sleep(ctx, pause/2+rand.N(pause/2)) {
 			return
-		case <-time.After(pause/2 + rand.N(pause/2)):
 		}
 	}
 }

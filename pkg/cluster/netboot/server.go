@@ -22,6 +22,7 @@ import (
 	"golang.org/x/time/rate"
 
 	"github.com/corebox-os/corebox/pkg/base/arch"
+	"github.com/corebox-os/corebox/pkg/base/clock"
 	"github.com/corebox-os/corebox/pkg/node/liveimage"
 )
 
@@ -75,10 +76,8 @@ func (s *Server) prepare(link *Link) {
 
 func (s *Server) repeat(ctx context.Context, step func() error) error {
 	for {
-		select {
-		case <-ctx.Done():
+		if !clock.Sleep(ctx, s.interval) {
 			return nil
-		case <-time.After(s.interval):
 		}
 		if err := step(); err != nil {
 			return err
@@ -100,10 +99,7 @@ func (s *Server) keepTokens(ctx context.Context) error {
 		return nil
 	}
 	s.Log.WithError(err).Warn("cannot check the tokens")
-	select {
-	case <-ctx.Done():
-	case <-time.After(15 * s.interval):
-	}
+	clock.Sleep(ctx, 15*s.interval)
 	return nil
 }
 

@@ -1,13 +1,11 @@
 package netboot
 
 import (
-	"encoding/json"
-	"os"
 	"slices"
 	"sync"
 	"time"
 
-	"github.com/corebox-os/corebox/pkg/base/atomicfile"
+	"github.com/corebox-os/corebox/pkg/base/jsonfile"
 )
 
 // The list of waiting hosts keeps the latest maxWaiting, each for waitingFor after its last request.
@@ -48,17 +46,12 @@ func (l *waitingList) save(d Dir, iface string) error {
 	if !changed {
 		return nil
 	}
-	data, err := json.Marshal(hosts)
-	if err != nil {
-		return err
-	}
-	return atomicfile.Write(d.path(iface+waitingSuffix), data, 0o600)
+	return jsonfile.Write(d.path(iface+waitingSuffix), hosts, 0o600)
 }
 
 // readWaiting takes a file that cannot be read for an empty list: the hosts will ask again.
 func (d Dir) readWaiting(iface string) (hosts []Host) {
-	data, err := os.ReadFile(d.path(iface + waitingSuffix))
-	if err != nil || json.Unmarshal(data, &hosts) != nil {
+	if jsonfile.Read(d.path(iface+waitingSuffix), &hosts) != nil {
 		return nil
 	}
 	return hosts

@@ -7,6 +7,8 @@ import (
 	"regexp"
 	"strings"
 	"time"
+
+	"github.com/corebox-os/corebox/pkg/base/clock"
 )
 
 // AwaitHealth waits until a node passes its health checks. It does not wait for the copy to the second disk of
@@ -30,10 +32,8 @@ func (l Login) AwaitHealth(ctx context.Context, timeout time.Duration) (isCopyin
 		if time.Now().After(deadline) {
 			return false, fmt.Errorf("%s %w", strings.Join(failures, "; "), err)
 		}
-		select {
-		case <-ctx.Done():
+		if !clock.Sleep(ctx, 5*time.Second) {
 			return false, ctx.Err()
-		case <-time.After(5 * time.Second):
 		}
 	}
 }

@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/corebox-os/corebox/pkg/base/arch"
+	"github.com/corebox-os/corebox/pkg/base/clock"
 	"github.com/corebox-os/corebox/pkg/base/openssh"
 )
 
@@ -169,10 +170,7 @@ func (i *Installation) await(ctx context.Context, wanted stage, timeout time.Dur
 		default:
 			last = fmt.Errorf("it runs %s", login.stage)
 		}
-		select {
-		case <-ctx.Done():
-		case <-time.After(pause):
-		}
+		clock.Sleep(ctx, pause)
 	}
 }
 
@@ -231,10 +229,8 @@ func (l Login) disconnectBy(ctx context.Context, verb string) error {
 	// The login itself may have failed, as under a firewall's limit on connections in 30 seconds.
 	// A server that has restarted after all refuses the verb.
 	for isDisconnected(err) && !bytes.Contains(output, []byte(restarting)) {
-		select {
-		case <-ctx.Done():
+		if !clock.Sleep(ctx, 35*time.Second) {
 			return nil
-		case <-time.After(35 * time.Second):
 		}
 		output, err = l.helper(ctx, nil, verb)
 	}

@@ -4,7 +4,6 @@ package upgradetimer
 
 import (
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"io/fs"
@@ -14,6 +13,7 @@ import (
 	"strings"
 
 	"github.com/corebox-os/corebox/pkg/base/atomicfile"
+	"github.com/corebox-os/corebox/pkg/base/jsonfile"
 	"github.com/corebox-os/corebox/pkg/cluster/contexts"
 	"github.com/corebox-os/corebox/pkg/cluster/local"
 )
@@ -61,8 +61,7 @@ func (t Timer) fill(ctx context.Context, job Job, bundle local.Bundle, cluster C
 	if err != nil {
 		return err
 	}
-	text, _ := json.Marshal(job) // strings always encode
-	if err := atomicfile.Write(filepath.Join(t.dir, jobFile), text, 0o600); err != nil {
+	if err := jsonfile.Write(filepath.Join(t.dir, jobFile), job, 0o600); err != nil {
 		return err
 	}
 	if err := t.Follow(ctx, cluster.Addresses, cluster.Warn); err != nil {

@@ -4,7 +4,6 @@ package upgradetimer
 
 import (
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
@@ -19,6 +18,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/corebox-os/corebox/pkg/base/arch"
+	"github.com/corebox-os/corebox/pkg/base/jsonfile"
 	"github.com/corebox-os/corebox/pkg/cluster/contexts"
 )
 
@@ -128,10 +128,7 @@ func (j Job) InstallNeeds(ctx context.Context, log io.Writer) error {
 }
 
 func (t Timer) readJob() (job Job, err error) {
-	text, err := os.ReadFile(filepath.Join(t.dir, jobFile))
-	if err == nil {
-		err = json.Unmarshal(text, &job)
-	}
+	err = jsonfile.Read(filepath.Join(t.dir, jobFile), &job)
 	if err != nil {
 		return job, fmt.Errorf("cannot read the timer's settings: %w; run 'nodectl upgrade-timer' again", err)
 	}

@@ -3,7 +3,6 @@
 package change
 
 import (
-	"encoding/json"
 	"errors"
 	"fmt"
 	"os"
@@ -11,6 +10,7 @@ import (
 	"slices"
 
 	"github.com/corebox-os/corebox/pkg/base/atomicfile"
+	"github.com/corebox-os/corebox/pkg/base/jsonfile"
 )
 
 // A Log is the undo log of a tree. Its file exists while a transaction is open. The caller
@@ -31,8 +31,7 @@ func (l Log) Touches(path string) bool {
 	var logged []struct {
 		Path string `json:"path"`
 	}
-	text, err := os.ReadFile(l.File)
-	if err != nil || json.Unmarshal(text, &logged) != nil {
+	if jsonfile.Read(l.File, &logged) != nil {
 		return false // Rollback reports a log that cannot be read
 	}
 	for _, c := range logged {
@@ -119,10 +118,7 @@ func (l Log) Rollback() ([]Change, error) {
 func (l Log) Undo() ([]Change, error) { return l.undo(true) }
 
 func (l Log) read() (entries []logged, err error) {
-	text, err := os.ReadFile(l.File)
-	if err == nil {
-		err = json.Unmarshal(text, &entries)
-	}
+	err = jsonfile.Read(l.File, &entries)
 	if err != nil {
 		return nil, fmt.Errorf("cannot read the undo log %s: %w", l.File, err)
 	}

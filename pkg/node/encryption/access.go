@@ -1,7 +1,6 @@
 package encryption
 
 import (
-	"encoding/json"
 	"errors"
 	"fmt"
 	"io/fs"
@@ -12,6 +11,7 @@ import (
 	"strings"
 
 	"github.com/corebox-os/corebox/pkg/base/atomicfile"
+	"github.com/corebox-os/corebox/pkg/base/jsonfile"
 	"github.com/corebox-os/corebox/pkg/boot"
 	"github.com/corebox-os/corebox/pkg/disk"
 	"github.com/corebox-os/corebox/pkg/disk/sealed"
@@ -111,11 +111,7 @@ func leaveDeposit(v *sealed.Volume, policy tpm.Policy) error {
 	if err != nil {
 		return err
 	}
-	text, err := json.Marshal(deposit)
-	if err != nil {
-		return err
-	}
-	return atomicfile.Write(handover.DepositFile, text, 0o600)
+	return jsonfile.Write(handover.DepositFile, deposit, 0o600)
 }
 
 func remind(v *sealed.Volume) error {

@@ -17,6 +17,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/corebox-os/corebox/pkg/base/atomicfile"
+	"github.com/corebox-os/corebox/pkg/base/jsonfile"
 	"github.com/corebox-os/corebox/pkg/login/lockout/survey"
 	"github.com/corebox-os/corebox/pkg/model/firewall/rules"
 	"github.com/corebox-os/corebox/pkg/model/labels"
@@ -115,11 +116,7 @@ func (h Host) write(list []rules.Rule) error {
 	if err := h.commit(func() error { return writeTable(list, m) }); err != nil {
 		return fmt.Errorf("cannot load the firewall: %w", err)
 	}
-	text, err := json.Marshal(list)
-	if err != nil {
-		return err
-	}
-	if err := atomicfile.Write(h.path(loadedFile), text, 0o600); err != nil {
+	if err := jsonfile.Write(h.path(loadedFile), list, 0o600); err != nil {
 		return err
 	}
 	return h.writeCheck(kernelCheckFile, kernelCheck)

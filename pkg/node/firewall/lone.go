@@ -1,7 +1,6 @@
 package firewall
 
 import (
-	"encoding/json"
 	"fmt"
 	"net/netip"
 	"os"
@@ -11,7 +10,7 @@ import (
 	"github.com/google/nftables/expr"
 	"golang.org/x/sys/unix"
 
-	"github.com/corebox-os/corebox/pkg/base/atomicfile"
+	"github.com/corebox-os/corebox/pkg/base/jsonfile"
 	"github.com/corebox-os/corebox/pkg/base/nft"
 	"github.com/corebox-os/corebox/pkg/model/firewall/rules"
 	"github.com/corebox-os/corebox/pkg/model/layout"
@@ -39,9 +38,8 @@ type solitude struct {
 }
 
 func (h Host) solitude() solitude {
-	text, _ := os.ReadFile(h.path(loneFile))
 	var s solitude
-	if json.Unmarshal(text, &s) != nil { // noded writes it again
+	if jsonfile.Read(h.path(loneFile), &s) != nil { // noded writes it again
 		return solitude{}
 	}
 	return s
@@ -65,8 +63,7 @@ func (h Host) SetClusterPorts(isClosed bool, peers []netip.Addr) error {
 	now := old.withPeers(peers)
 	now.IsClosed = isClosed
 	if now.IsClosed != old.IsClosed || !slices.Equal(now.Peers, old.Peers) {
-		text, _ := json.Marshal(now) // no field can fail
-		if err := atomicfile.Write(h.path(loneFile), text, 0o644); err != nil {
+		if err := jsonfile.Write(h.path(loneFile), now, 0o644); err != nil {
 			_ = os.Remove(h.path(loneFile)) // a full disk must not keep a new server out
 			if isClosed || h.solitude().IsClosed {
 				return fmt.Errorf("cannot store whether the cluster's ports are open: %w", err)

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/corebox-os/corebox/pkg/base/atomicfile"
+	"github.com/corebox-os/corebox/pkg/base/jsonfile"
 	"github.com/corebox-os/corebox/pkg/model/firewall/rules"
 	"github.com/corebox-os/corebox/pkg/model/labels"
 	"github.com/corebox-os/corebox/pkg/model/layout"
@@ -97,9 +98,8 @@ func selectsNodes(list []rules.Rule) bool {
 
 // storedMembers returns none if the file is missing or damaged, until noded writes it again.
 func (h Host) storedMembers() []Member {
-	text, _ := os.ReadFile(h.path(membersFile))
 	var members []Member
-	if json.Unmarshal(text, &members) != nil {
+	if jsonfile.Read(h.path(membersFile), &members) != nil {
 		return nil
 	}
 	return members

@@ -12,8 +12,8 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"github.com/corebox-os/corebox/pkg/base/atomicfile"
 	"github.com/corebox-os/corebox/pkg/base/drainer"
+	"github.com/corebox-os/corebox/pkg/base/jsonfile"
 	"github.com/corebox-os/corebox/pkg/box/projectdir"
 	"github.com/corebox-os/corebox/pkg/model/project"
 	"github.com/corebox-os/corebox/pkg/node/change"
@@ -104,10 +104,7 @@ type logEntry struct {
 
 func (l projectLog) read() (own, others []logEntry, err error) {
 	var all []logEntry
-	text, err := os.ReadFile(l.path(undoFile))
-	if err == nil {
-		err = json.Unmarshal(text, &all)
-	}
+	err = jsonfile.Read(l.path(undoFile), &all)
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return nil, nil, fmt.Errorf("cannot read the undo log: %w", err)
 	}
@@ -140,11 +137,7 @@ func (l projectLog) store(entries []logEntry) error {
 	if len(entries) == 0 {
 		return l.undoLog().Commit()
 	}
-	text, err := json.Marshal(entries)
-	if err != nil {
-		return err
-	}
-	return atomicfile.Write(l.path(undoFile), text, 0o600)
+	return jsonfile.Write(l.path(undoFile), entries, 0o600)
 }
 
 // Open reports whether the project has a transaction, or a config has the log to itself.

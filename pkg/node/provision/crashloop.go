@@ -3,7 +3,6 @@
 package provision
 
 import (
-	"encoding/json"
 	"errors"
 	"fmt"
 	"os"
@@ -12,7 +11,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/corebox-os/corebox/pkg/base/atomicfile"
+	"github.com/corebox-os/corebox/pkg/base/jsonfile"
 )
 
 // This file ends a trial whose unit keeps crashing, and keeps what that unit has printed.
@@ -67,11 +66,8 @@ type LastOutput struct {
 
 // ReadLastOutput returns that of a group's last trial on the node with this root, if a unit has failed it.
 func ReadLastOutput(root, group string) (o LastOutput, exists bool) {
-	text, err := os.ReadFile(filepath.Join(root, outputDir, group))
-	if err != nil {
-		return o, false
-	}
-	return o, json.Unmarshal(text, &o) == nil
+	err := jsonfile.Read(filepath.Join(root, outputDir, group), &o)
+	return o, err == nil
 }
 
 // keepLastOutput comes BEFORE the revert, after which the unit's last lines are those of the earlier config.
@@ -96,14 +92,10 @@ func (n *Node) saveOutput(file string, o LastOutput, since time.Time) error {
 		return err
 	}
 	o.Text = lastRun(journal)
-	text, err := json.Marshal(o)
-	if err != nil {
-		return err
-	}
 	if err := os.MkdirAll(filepath.Dir(file), 0o700); err != nil {
 		return err
 	}
-	return atomicfile.Write(file, text, 0o600)
+	return jsonfile.Write(file, o, 0o600)
 }
 
 // lastRun shortens the output of a program that has printed the same in each of its runs. If one run has many lines, it

@@ -13,6 +13,7 @@ import (
 	"strings"
 
 	"github.com/corebox-os/corebox/pkg/base/atomicfile"
+	"github.com/corebox-os/corebox/pkg/base/jsonfile"
 	"github.com/corebox-os/corebox/pkg/boot/etc"
 	"github.com/corebox-os/corebox/pkg/model/project"
 	"github.com/corebox-os/corebox/pkg/node/change"
@@ -53,8 +54,7 @@ func (n *Node) readRecords(generation string) (r savedRecords, err error) {
 func (n *Node) saveRecords() error {
 	records, err := n.readRecords(savedEtc)
 	if err == nil && !n.exists(savedEtc+recordsName) { // AFTER reading, because another project's trial may begin meanwhile
-		text, _ := json.Marshal(records) // they were JSON before
-		err = atomicfile.Write(n.path(savedEtc+recordsName), text, 0o600)
+		err = jsonfile.Write(n.path(savedEtc+recordsName), records, 0o600)
 	}
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil

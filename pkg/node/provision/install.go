@@ -14,6 +14,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/corebox-os/corebox/pkg/base/clock"
 	"github.com/corebox-os/corebox/pkg/disk/live"
 	"github.com/corebox-os/corebox/pkg/node/config"
 	"github.com/corebox-os/corebox/pkg/node/config/document"
@@ -130,10 +131,8 @@ func (i *installation) choose(ctx context.Context, rule installer.Rule) error {
 			return err
 		}
 		earlier = found
-		select {
-		case <-ctx.Done():
+		if !clock.Sleep(ctx, targetQuiet) {
 			return ctx.Err()
-		case <-time.After(targetQuiet):
 		}
 	}
 }

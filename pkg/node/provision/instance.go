@@ -12,6 +12,7 @@ import (
 	"strings"
 
 	"github.com/corebox-os/corebox/pkg/base/atomicfile"
+	"github.com/corebox-os/corebox/pkg/base/jsonfile"
 	"github.com/corebox-os/corebox/pkg/disk/sealed/handover"
 	"github.com/corebox-os/corebox/pkg/node/change"
 	"github.com/corebox-os/corebox/pkg/node/internal/network"
@@ -65,8 +66,7 @@ func (m machine) compare(other machine) (same, known bool) {
 // onOwnMachine compares this machine with the one that the node has got its identity on.
 func (n *Node) onOwnMachine() (same, known bool) {
 	var earlier machine
-	text, _ := os.ReadFile(n.path(machineFile)) // it may be missing
-	_ = json.Unmarshal(text, &earlier)          // what cannot be read is not known
+	_ = jsonfile.Read(n.path(machineFile), &earlier) // it may be missing; what cannot be read is not known
 	return earlier.compare(n.machine())
 }
 

@@ -13,7 +13,6 @@ import (
 
 	systemdunit "github.com/coreos/go-systemd/v22/unit"
 
-	"github.com/corebox-os/corebox/pkg/node/change"
 	"github.com/corebox-os/corebox/pkg/node/internal/disks"
 )
 
@@ -23,18 +22,6 @@ const (
 	// lockedFile says why encrypted volumes are not open. Every user may read it.
 	lockedFile = "/run/corebox/luks-locked"
 )
-
-func (n *Node) recordVolumes(volumes []disks.Encrypted) ([]change.Change, error) {
-	if len(volumes) == 0 {
-		return nil, nil
-	}
-	text, err := json.Marshal(volumes)
-	if err != nil {
-		return nil, err
-	}
-	old, err := n.tree().Lookup(volumesFile)
-	return []change.Change{{Path: volumesFile, Old: old, New: change.NewFile(0o600, string(text))}}, err
-}
 
 // UnlockVolumes opens the encrypted volumes that the first boot set up.
 func (n *Node) UnlockVolumes(ctx context.Context) error {

@@ -100,15 +100,20 @@ func (n *Node) locked(work func() error) error {
 	return work()
 }
 
-func (n *Node) applied() (a applied, file change.Entry, err error) {
-	file, err = n.tree().Lookup(appliedFile)
-	if err == nil && file.Kind != change.Absent {
-		err = json.Unmarshal(file.Data, &a)
-		if err != nil {
-			err = fmt.Errorf("cannot read %s: %w", appliedFile, err)
-		}
+func (n *Node) applied() (applied, change.Entry, error) {
+	return lookupRecord[applied](n, appliedFile)
+}
+
+// lookupRecord decodes a file of the node's tree. The record of an absent file is the zero value.
+func lookupRecord[T any](n *Node, name string) (record T, file change.Entry, err error) {
+	file, err = n.tree().Lookup(name)
+	if err != nil || file.Kind == change.Absent {
+		return record, file, err
 	}
-	return a, file, err
+	if err := json.Unmarshal(file.Data, &record); err != nil {
+		return record, file, fmt.Errorf("cannot read %s: %w", name, err)
+	}
+	return record, file, nil
 }
 
 func (n *Node) load(ctx context.Context, d Document, report *document.Report) *config.Config {

@@ -3,10 +3,7 @@
 package provision
 
 import (
-	"encoding/json"
-	"fmt"
-
-	"github.com/corebox-os/corebox/pkg/base/atomicfile"
+	"github.com/corebox-os/corebox/pkg/base/jsonfile"
 	"github.com/corebox-os/corebox/pkg/node/change"
 	"github.com/corebox-os/corebox/pkg/node/config"
 	"github.com/corebox-os/corebox/pkg/node/internal/network"
@@ -48,13 +45,10 @@ type offer struct {
 }
 
 // offer returns the zero value if none is stored.
-func (n *Node) offer() (o offer, file change.Entry, err error) {
-	file, err = n.tree().Lookup(offerFile)
-	if err != nil || file.Kind == change.Absent {
-		return o, file, err
-	}
-	if err := json.Unmarshal(file.Data, &o); err != nil {
-		return offer{}, file, fmt.Errorf("cannot read %s: %w", offerFile, err)
+func (n *Node) offer() (offer, change.Entry, error) {
+	o, file, err := lookupRecord[offer](n, offerFile)
+	if err != nil {
+		return offer{}, file, err
 	}
 	return o, file, nil
 }
@@ -96,9 +90,5 @@ func (b *boot) recordOffer(data source.Data, files []network.File, d Document, c
 }
 
 func (n *Node) saveOffer(o offer) error {
-	text, err := json.Marshal(o)
-	if err != nil {
-		return err
-	}
-	return atomicfile.Write(n.path(offerFile), text, 0o600)
+	return jsonfile.Write(n.path(offerFile), o, 0o600)
 }

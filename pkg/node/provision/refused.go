@@ -5,7 +5,6 @@ package provision
 import (
 	"encoding/json"
 	"errors"
-	"fmt"
 	"path"
 	"slices"
 	"strings"
@@ -23,15 +22,8 @@ import (
 const refusedFile = stateDir + "/refused.json"
 
 // refusedRecord returns the zero value if no config was refused.
-func (n *Node) refusedRecord() (record plan.Record, file change.Entry, err error) {
-	file, err = n.tree().Lookup(refusedFile)
-	if err != nil || file.Kind == change.Absent {
-		return record, file, err
-	}
-	if err := json.Unmarshal(file.Data, &record); err != nil {
-		return record, file, fmt.Errorf("cannot read %s: %w", refusedFile, err)
-	}
-	return record, file, nil
+func (n *Node) refusedRecord() (plan.Record, change.Entry, error) {
+	return lookupRecord[plan.Record](n, refusedFile)
 }
 
 // admitOwner installs the valid SSH keys of a config that could not be applied, with their

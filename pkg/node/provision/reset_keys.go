@@ -3,9 +3,6 @@
 package provision
 
 import (
-	"encoding/json"
-	"errors"
-	"fmt"
 	"io/fs"
 	"os"
 	"path"
@@ -15,7 +12,7 @@ import (
 	"golang.org/x/crypto/ssh"
 
 	"github.com/corebox-os/corebox/pkg/base/account"
-	"github.com/corebox-os/corebox/pkg/base/atomicfile"
+	"github.com/corebox-os/corebox/pkg/base/jsonfile"
 	"github.com/corebox-os/corebox/pkg/boot/firstboot"
 	"github.com/corebox-os/corebox/pkg/login/sshconfig/revocation"
 	"github.com/corebox-os/corebox/pkg/node/change"
@@ -77,31 +74,9 @@ func keysOf(grants []grant) (keys []string) {
 	return keys
 }
 
-func readJSON[T keyNote | []string](file string) (value T, err error) {
-	text, err := os.ReadFile(file)
-	if errors.Is(err, fs.ErrNotExist) {
-		return value, nil
-	}
-	if err == nil {
-		err = json.Unmarshal(text, &value)
-	}
-	if err != nil {
-		return value, fmt.Errorf("cannot read %s: %w", file, err)
-	}
-	return value, nil
-}
-
-func writeJSON[T keyNote | []string](file string, value T) error {
-	text, err := json.Marshal(value)
-	if err != nil {
-		return err
-	}
-	return atomicfile.Write(file, text, 0o600)
-}
-
 // givenKeys returns all keys that the node is known to have had from a config or a platform.
 func (n *Node) givenKeys() ([]string, error) {
-	given, err := readJSON[[]string](n.path(givenKeysFile))
+	given, err := jsonfile.ReadOptional[[]string](n.path(givenKeysFile))
 	if err != nil {
 		return nil, err
 	}
@@ -177,24 +152,24 @@ func (n *Node) leaveKeyNote() error {
 	if len(note.Removed)+len(note.Limited) == 0 {
 		return os.RemoveAll(n.path(keyNoteFile))
 	}
-	return writeJSON(n.path(keyNoteFile), note)
+	return jsonfile.Write(n.path(keyNoteFile), note, 0o600)
 }
 
 // settleKeys ends each attempt at a first boot. It records the keys that the node was given, and takes out those that
 // were removed before a reset.
 func (b *boot) settleKeys() error {
-	note, err := readJSON[keyNote](b.path(keyNoteFile))
+	note, err := jsonfile.ReadOptional[keyNote](b.path(keyNoteFile))
 	if err != nil {
 		return err
 	}
-	earlier, err := readJSON[[]string](b.path(givenKeysFile))
+	earlier, err := jsonfile.ReadOptional[[]string](b.path(givenKeysFile))
 	if err != nil {
 		return err
 	}
 	grants := b.presentGrants()
 	given := slices.Compact(slices.Sorted(slices.Values(slices.Concat(earlier, note.Removed, keysOf(grants)))))
 	if !slices.Equal(given, earlier) {
-		if err := writeJSON(b.path(givenKeysFile), given); err != nil {
+		if err := jsonfile.Write(b.path(givenKeysFile), given, 0o600); err != nil {
 			return err
 		}
 	}

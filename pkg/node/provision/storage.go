@@ -74,11 +74,11 @@ func (b *boot) applyWithDisks(ctx context.Context, d Document, c, toSetUp *confi
 	} else if err != nil {
 		return err
 	}
-	record, err := b.recordArrays(work.Arrays())
+	record, err := recordList(b.Node, arraysFile, work.Arrays())
 	if err != nil {
 		return err
 	}
-	volumes, err := b.recordVolumes(work.Encrypted())
+	volumes, err := recordList(b.Node, volumesFile, work.Encrypted())
 	if err != nil {
 		return err
 	}
@@ -104,18 +104,6 @@ func (b *boot) populate(mountPoints []string, data source.Data) error {
 		b.logf("warning: %v", err)
 	}
 	return b.commit(b.platformKeys(config.DefaultUser, data.Keys))
-}
-
-func (n *Node) recordArrays(arrays []disks.Array) ([]change.Change, error) {
-	if len(arrays) == 0 {
-		return nil, nil
-	}
-	text, err := json.Marshal(arrays)
-	if err != nil {
-		return nil, err
-	}
-	old, err := n.tree().Lookup(arraysFile)
-	return []change.Change{{Path: arraysFile, Old: old, New: change.NewFile(0o600, string(text))}}, err
 }
 
 // AssembleArrays starts the RAID arrays that the first boot set up.
@@ -162,4 +150,17 @@ func (n *Node) growState() {
 	if err := n.grow(); err != nil {
 		n.logf("warning: %v", err)
 	}
+}
+
+// recordList returns the change that stores a list of arrays or encrypted volumes for later boots, or none for an empty list.
+func recordList[T disks.Array | disks.Encrypted](n *Node, name string, list []T) ([]change.Change, error) {
+	if len(list) == 0 {
+		return nil, nil
+	}
+	text, err := json.Marshal(list)
+	if err != nil {
+		return nil, err
+	}
+	old, err := n.tree().Lookup(name)
+	return []change.Change{{Path: name, Old: old, New: change.NewFile(0o600, string(text))}}, err
 }

@@ -4,7 +4,6 @@ package provision
 
 import (
 	"encoding/json"
-	"fmt"
 	"slices"
 	"strings"
 
@@ -42,13 +41,9 @@ func (n *Node) logDiskWrites(changes []change.Change, mountPoints []string) ([]c
 
 // undoDiskWrites comes AFTER the disks are mounted. It leaves a file that somebody has changed since.
 func (n *Node) undoDiskWrites() error {
-	log, err := n.tree().Lookup(diskUndoFile)
+	writes, log, err := lookupRecord[[]diskWrite](n, diskUndoFile)
 	if err != nil || log.Kind == change.Absent {
 		return err
-	}
-	var writes []diskWrite
-	if err := json.Unmarshal(log.Data, &writes); err != nil {
-		return fmt.Errorf("cannot read %s: %w", diskUndoFile, err)
 	}
 	var undo []change.Change
 	for _, w := range writes {

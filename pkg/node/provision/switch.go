@@ -3,7 +3,6 @@
 package provision
 
 import (
-	"encoding/json"
 	"errors"
 	"fmt"
 	"os"
@@ -11,7 +10,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/corebox-os/corebox/pkg/base/atomicfile"
+	"github.com/corebox-os/corebox/pkg/base/jsonfile"
 	"github.com/corebox-os/corebox/pkg/node/change"
 	"github.com/corebox-os/corebox/pkg/node/internal/unitset"
 	"github.com/corebox-os/corebox/pkg/node/plan"
@@ -55,9 +54,7 @@ func (n *Node) transition(changes []change.Change) (unitset.Transition, []change
 	for _, c := range changes {
 		t.Readers = append(t.Readers, c.Readers...)
 	}
-	if text, err := os.ReadFile(n.path(switchFile)); err == nil {
-		_ = json.Unmarshal(text, &t.Unfinished) // it is written atomically
-	}
+	_ = jsonfile.Read(n.path(switchFile), &t.Unfinished) // it may be missing, and is written atomically
 	return t, changes
 }
 
@@ -146,11 +143,7 @@ func (sw *unitSwitch) saveUnfinished() error {
 	if len(sw.steps.Unfinished.Changed) == 0 {
 		return nil
 	}
-	text, err := json.Marshal(sw.steps.Unfinished)
-	if err != nil {
-		return err
-	}
-	return atomicfile.Write(sw.node.path(switchFile), text, 0o600)
+	return jsonfile.Write(sw.node.path(switchFile), sw.steps.Unfinished, 0o600)
 }
 
 // resumeSwitch finishes the switch of a process that has ended, if there is one, for the files that are in place.

@@ -5,15 +5,13 @@ package provision
 import (
 	"cmp"
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"io/fs"
-	"os"
 	"slices"
 	"time"
 
-	"github.com/corebox-os/corebox/pkg/base/atomicfile"
+	"github.com/corebox-os/corebox/pkg/base/jsonfile"
 	"github.com/corebox-os/corebox/pkg/node/change"
 )
 
@@ -56,21 +54,15 @@ func (s trialState) inPlace(id string, log transaction) bool {
 }
 
 func (n *Node) trialState() (s trialState, err error) {
-	text, err := os.ReadFile(n.path(n.ofTrial(trialFile)))
+	err = jsonfile.Read(n.path(n.ofTrial(trialFile)), &s)
 	if errors.Is(err, fs.ErrNotExist) {
 		return s, nil
-	} else if err == nil {
-		err = json.Unmarshal(text, &s)
 	}
 	return s, err
 }
 
 func (n *Node) saveTrial(s trialState) error {
-	text, err := json.Marshal(s)
-	if err != nil {
-		return err
-	}
-	return atomicfile.Write(n.path(n.ofTrial(trialFile)), text, 0o600)
+	return jsonfile.Write(n.path(n.ofTrial(trialFile)), s, 0o600)
 }
 
 // TryGroups applies the documents and waits until the node is healthy. If it returns nil,

@@ -12,6 +12,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/corebox-os/corebox/pkg/base/clock"
 	"github.com/corebox-os/corebox/pkg/box/projectdir"
 	"github.com/corebox-os/corebox/pkg/model/lockfile"
 	"github.com/corebox-os/corebox/pkg/update/health"
@@ -180,10 +181,8 @@ func (n *Node) awaitHealth(ctx context.Context, state trialState, settle time.Du
 		if !since.IsZero() {
 			pause = min(time.Second, 100*time.Millisecond+settle/4, settle-time.Since(since))
 		}
-		select {
-		case <-ctx.Done():
+		if !clock.Sleep(ctx, pause) {
 			return fmt.Errorf("not healthy in time: %w", cmp.Or(last, errors.New("a service restarted within the settle time, or too little time was left for it")))
-		case <-time.After(pause):
 		}
 	}
 }

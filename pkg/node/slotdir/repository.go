@@ -11,6 +11,7 @@ import (
 	"os"
 	"path/filepath"
 
+	"github.com/corebox-os/corebox/pkg/base/jsonfile"
 	"github.com/corebox-os/corebox/pkg/update/manifest"
 	"github.com/corebox-os/corebox/pkg/update/release"
 )
@@ -31,10 +32,7 @@ type publisher struct {
 func findRepository(c Choice, share string) (r repository, err error) {
 	var p publisher
 	file := filepath.Join(share, "publisher.json")
-	text, err := os.ReadFile(file)
-	if err == nil {
-		err = json.Unmarshal(text, &p)
-	}
+	err = jsonfile.Read(file, &p)
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return r, fmt.Errorf("cannot read %s: %w", file, err)
 	}

@@ -14,6 +14,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/corebox-os/corebox/pkg/base/clock"
 	"github.com/corebox-os/corebox/pkg/node/config"
 	"github.com/corebox-os/corebox/pkg/node/config/document"
 	"github.com/corebox-os/corebox/pkg/node/internal/fetch"
@@ -68,10 +69,8 @@ func (h Host) reachableMetadataURL(ctx context.Context) (string, error) {
 			failures = append(failures, err.Error())
 		}
 		err := errors.New("cannot reach the metadata service: " + strings.Join(failures, "; "))
-		select {
-		case <-ctx.Done():
+		if !clock.Sleep(ctx, 250*time.Millisecond) {
 			return "", err
-		case <-time.After(250 * time.Millisecond):
 		}
 		if h.Client.Retrying != nil {
 			h.Client.Retrying(err)
@@ -124,10 +123,7 @@ func (s *session) await(path string) {
 		if s.raw(path) != nil || s.err != nil {
 			return
 		}
-		select {
-		case <-s.ctx.Done():
-		case <-time.After(time.Second):
-		}
+		clock.Sleep(s.ctx, time.Second)
 	}
 }
 

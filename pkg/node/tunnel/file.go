@@ -11,6 +11,7 @@ import (
 	"slices"
 
 	"github.com/corebox-os/corebox/pkg/base/atomicfile"
+	"github.com/corebox-os/corebox/pkg/base/jsonfile"
 )
 
 const (
@@ -33,12 +34,8 @@ func Load(root string) (Config, error) {
 }
 
 func read(path string) (Config, error) {
-	text, err := os.ReadFile(path)
-	if err != nil {
-		return Config{}, err
-	}
 	var c Config
-	if err := json.Unmarshal(text, &c); err != nil {
+	if err := jsonfile.Read(path, &c); err != nil {
 		return Config{}, err
 	}
 	if len(c.Peers) == 0 || len(c.Addresses) == 0 {

@@ -2,12 +2,11 @@ package agent
 
 import (
 	"context"
-	"encoding/json"
 	"maps"
 	"os"
 	"slices"
 
-	"github.com/corebox-os/corebox/pkg/base/atomicfile"
+	"github.com/corebox-os/corebox/pkg/base/jsonfile"
 	"github.com/corebox-os/corebox/pkg/cluster/local"
 	"github.com/corebox-os/corebox/pkg/model/finding"
 )
@@ -41,9 +40,5 @@ func writeFindings(file string, byTopic map[string]finding.Finding) error {
 		f.Cause = shorten(f.Cause)
 		all = append(all, f)
 	}
-	text, err := json.Marshal(all)
-	if err != nil {
-		return err
-	}
-	return atomicfile.Write(file, text, 0o644)
+	return jsonfile.Write(file, all, 0o644)
 }

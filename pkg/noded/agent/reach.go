@@ -13,8 +13,8 @@ import (
 
 	"github.com/corebox-os/corebox/pkg/app/node/follower"
 	"github.com/corebox-os/corebox/pkg/app/rollout"
-	"github.com/corebox-os/corebox/pkg/base/atomicfile"
 	"github.com/corebox-os/corebox/pkg/base/clock"
+	"github.com/corebox-os/corebox/pkg/base/jsonfile"
 	"github.com/corebox-os/corebox/pkg/cluster/reach"
 )
 
@@ -62,8 +62,7 @@ func pathsBefore(ctx context.Context, env *Env, trial string) ([]reach.Path, err
 	if ctx.Err() != nil {
 		return nil, ctx.Err()
 	}
-	text, _ = json.Marshal(b) // it has only strings and numbers
-	if err := atomicfile.Write(env.Root.Path(baselineFile), text, 0o644); err != nil {
+	if err := jsonfile.Write(env.Root.Path(baselineFile), b, 0o644); err != nil {
 		env.Log.WithError(err).Warn("cannot store which connections work")
 	}
 	return b.Paths, nil

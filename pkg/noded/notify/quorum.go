@@ -2,17 +2,16 @@ package notify
 
 import (
 	"context"
-	"encoding/json"
 	"maps"
 	"net"
 	"net/netip"
-	"os"
 	"slices"
 	"time"
 
 	clientv3 "go.etcd.io/etcd/client/v3"
 
 	"github.com/corebox-os/corebox/pkg/base/atomicfile"
+	"github.com/corebox-os/corebox/pkg/base/jsonfile"
 	"github.com/corebox-os/corebox/pkg/cluster/notifyconf"
 	"github.com/corebox-os/corebox/pkg/cluster/registry"
 	"github.com/corebox-os/corebox/pkg/model/finding"
@@ -43,8 +42,7 @@ type quorumAlarm struct {
 
 func newQuorumAlarm(store clientv3.KV, node, file string) *quorumAlarm {
 	q := &quorumAlarm{store: store, node: node, file: file, responds: accepts, tracker: tracker{}}
-	text, _ := os.ReadFile(file)      // it is missing until the first message
-	_ = json.Unmarshal(text, &q.sent) // what it has lost is sent again
+	_ = jsonfile.Read(file, &q.sent) // it is missing until the first message; what it has lost is sent again
 	return q
 }
 

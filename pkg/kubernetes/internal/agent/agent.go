@@ -15,6 +15,7 @@ import (
 	clientv3 "go.etcd.io/etcd/client/v3"
 	"go.etcd.io/etcd/client/v3/concurrency"
 
+	"github.com/corebox-os/corebox/pkg/base/clock"
 	"github.com/corebox-os/corebox/pkg/cluster/local"
 	"github.com/corebox-os/corebox/pkg/kubernetes/internal/plan"
 	"github.com/corebox-os/corebox/pkg/kubernetes/internal/record"
@@ -71,7 +72,7 @@ func Run(ctx context.Context, log *logrus.Logger) error {
 		if err != nil && ctx.Err() == nil {
 			log.WithError(err).Warn("cannot follow the cluster")
 			_ = os.WriteFile(problemFile, []byte(err.Error()+"\n"), 0o644) // the log has it
-			pause(ctx, idleInterval)
+			clock.Sleep(ctx, idleInterval)
 		}
 	}
 	return nil
@@ -96,7 +97,7 @@ func (a *agent) serve(ctx context.Context, store *clientv3.Client, access local.
 		if err != nil {
 			return err
 		}
-		pause(ctx, interval)
+		clock.Sleep(ctx, interval)
 		select {
 		case <-session.Done():
 			return errors.New("the lease has expired")
@@ -210,7 +211,7 @@ func (r *round) run(ctx context.Context, step plan.Step) error {
 	if err == nil {
 		log.Info("done")
 		delete(r.setbacks, step)
-		pause(ctx, time.Second) // in case it is due again
+		clock.Sleep(ctx, time.Second) // in case it is due again
 		return nil
 	}
 	log.WithError(err).Error("failed")
@@ -250,13 +251,6 @@ func (r *round) publish(ctx context.Context) error {
 	return nil
 }
 
-func pause(ctx context.Context, d time.Duration) {
-	select {
-	case <-ctx.Done():
-	case <-time.After(d):
-	}
-}
-
 // await repeats a check until it passes, and otherwise returns its last error.
 func await(ctx context.Context, limit time.Duration, check func() error) error {
 	ctx, cancel := context.WithTimeout(ctx, limit)
@@ -266,6 +260,6 @@ func await(ctx context.Context, limit time.Duration, check func() error) error {
 		if err == nil || ctx.Err() != nil {
 			return err
 		}
-		pause(ctx, busyInterval)
+		clock.Sleep(ctx, busyInterval)
 	}
 }

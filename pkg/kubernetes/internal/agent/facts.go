@@ -5,7 +5,6 @@ import (
 	"context"
 	"crypto/sha256"
 	"crypto/x509"
-	"encoding/json"
 	"encoding/pem"
 	"errors"
 	"fmt"
@@ -16,6 +15,7 @@ import (
 	"time"
 
 	"github.com/corebox-os/corebox/pkg/base/atomicfile"
+	"github.com/corebox-os/corebox/pkg/base/jsonfile"
 	"github.com/corebox-os/corebox/pkg/cluster/local"
 	"github.com/corebox-os/corebox/pkg/kubernetes/internal/manifest"
 	"github.com/corebox-os/corebox/pkg/kubernetes/internal/plan"
@@ -48,31 +48,13 @@ type state struct {
 	Certificate, StoreCA string
 }
 
-func readState() (s state, err error) {
-	text, err := os.ReadFile(stateFile)
-	if errors.Is(err, fs.ErrNotExist) {
-		return s, nil
-	}
-	if err == nil {
-		err = json.Unmarshal(text, &s)
-	}
-	if err != nil {
-		return s, fmt.Errorf("cannot read %s: %w", stateFile, err)
-	}
-	return s, nil
-}
-
 func changeState(edit func(*state)) error {
-	s, err := readState()
+	s, err := jsonfile.ReadOptional[state](stateFile)
 	if err != nil {
 		return err
 	}
 	edit(&s)
-	text, err := json.Marshal(s)
-	if err != nil {
-		return err
-	}
-	return atomicfile.Write(stateFile, text, 0o600)
+	return jsonfile.Write(stateFile, s, 0o600)
 }
 
 // gather returns a round without a member if the node has nothing to do with Kubernetes yet.
@@ -112,7 +94,7 @@ func (a *agent) gather(ctx context.Context) (*round, error) {
 }
 
 func (r *round) readFiles() error {
-	s, err := readState()
+	s, err := jsonfile.ReadOptional[state](stateFile)
 	if err != nil {
 		return err
 	}

@@ -14,6 +14,7 @@ import (
 	"strings"
 
 	"github.com/corebox-os/corebox/pkg/app/rollout"
+	"github.com/corebox-os/corebox/pkg/base/clock"
 	"github.com/corebox-os/corebox/pkg/cluster/authority"
 	"github.com/corebox-os/corebox/pkg/kubernetes/internal/manifest"
 	"github.com/corebox-os/corebox/pkg/kubernetes/internal/plan"
@@ -216,7 +217,7 @@ func (r *round) spreadDNS(ctx context.Context) error {
 		if err := administer(ctx, nil, "delete", "pod", "--namespace", "kube-system", "--ignore-not-found", otherPod); err != nil {
 			return err
 		}
-		pause(ctx, busyInterval) // for the scheduler, which also had the time that the pod took to stop
+		clock.Sleep(ctx, busyInterval) // for the scheduler, which also had the time that the pod took to stop
 	}
 	if err := ctx.Err(); err != nil {
 		return err

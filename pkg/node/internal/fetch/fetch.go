@@ -18,6 +18,7 @@ import (
 	"github.com/vincent-petithory/dataurl"
 	"golang.org/x/net/http/httpproxy"
 
+	"github.com/corebox-os/corebox/pkg/base/clock"
 	"github.com/corebox-os/corebox/pkg/node/config"
 )
 
@@ -73,10 +74,8 @@ func (c Client) Send(ctx context.Context, method string, r config.Request, conte
 		if !retry {
 			return nil, err
 		}
-		select {
-		case <-ctx.Done():
+		if !clock.Sleep(ctx, pause) {
 			return nil, err
-		case <-time.After(pause):
 		}
 		if c.Retrying != nil {
 			c.Retrying(err)

@@ -2,7 +2,6 @@ package delivery
 
 import (
 	"bytes"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"io/fs"
@@ -13,7 +12,7 @@ import (
 	"syscall"
 
 	"github.com/corebox-os/corebox/pkg/app/node/workload"
-	"github.com/corebox-os/corebox/pkg/base/atomicfile"
+	"github.com/corebox-os/corebox/pkg/base/jsonfile"
 	"github.com/corebox-os/corebox/pkg/base/owner"
 	"github.com/corebox-os/corebox/pkg/cluster/local"
 	"github.com/corebox-os/corebox/pkg/cluster/secret"
@@ -57,8 +56,7 @@ func (f files) records() (map[string]record, error) {
 // record has no version if anything is missing or damaged, so that the secret is delivered again.
 func (f files) record(name string) record {
 	var r record
-	data, err := os.ReadFile(f.recordPath(name))
-	if err != nil || json.Unmarshal(data, &r) != nil {
+	if jsonfile.Read(f.recordPath(name), &r) != nil {
 		return record{}
 	}
 	info, err := os.Lstat(f.valuePath(name))
@@ -72,8 +70,7 @@ func (f files) save(name string, r record) error {
 	if err := os.MkdirAll(f.root.Path(local.SecretStateDir), 0o700); err != nil {
 		return err
 	}
-	data, _ := json.Marshal(r) // strings always encode
-	return atomicfile.Write(f.recordPath(name), data, 0o600)
+	return jsonfile.Write(f.recordPath(name), r, 0o600)
 }
 
 // install writes a secret's file. Its users are owed a restart if the file changes: with a proof,

@@ -16,6 +16,7 @@ import (
 	"github.com/moby/moby/client"
 	"github.com/sirupsen/logrus"
 
+	"github.com/corebox-os/corebox/pkg/base/clock"
 	"github.com/corebox-os/corebox/pkg/cluster/boxconn"
 	"github.com/corebox-os/corebox/pkg/cluster/discovery/internal/probe"
 	"github.com/corebox-os/corebox/pkg/cluster/local"
@@ -64,10 +65,8 @@ func (w *Watcher) Run(ctx context.Context, log *logrus.Entry, changed func([]ser
 		if was && ctx.Err() == nil {
 			log.WithError(err).Info("lost the connection to boxd; its containers stay registered")
 		}
-		select {
-		case <-ctx.Done():
+		if !clock.Sleep(ctx, time.Second) {
 			return
-		case <-time.After(time.Second):
 		}
 	}
 }

@@ -11,6 +11,7 @@ import (
 	"github.com/sirupsen/logrus"
 
 	"github.com/corebox-os/corebox/pkg/base/drainer"
+	"github.com/corebox-os/corebox/pkg/base/jsonfile"
 	"github.com/corebox-os/corebox/pkg/model/lockfile"
 )
 
@@ -34,7 +35,7 @@ type guard struct {
 // Guard runs the units of a lock until its term or ctx ends. It returns nil when nothing of them
 // is left. After a crash or an error, the next call goes on.
 func Guard(ctx context.Context, f Files, log *logrus.Entry) error {
-	before, err := read[state](f.path(stateExtension))
+	before, err := jsonfile.ReadOptional[state](f.path(stateExtension))
 	if err != nil {
 		return err
 	}

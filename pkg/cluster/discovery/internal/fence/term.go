@@ -8,15 +8,13 @@
 package fence
 
 import (
-	"encoding/json"
 	"errors"
-	"fmt"
 	"io/fs"
 	"os"
 	"path/filepath"
 	"time"
 
-	"github.com/corebox-os/corebox/pkg/base/atomicfile"
+	"github.com/corebox-os/corebox/pkg/base/jsonfile"
 	"github.com/corebox-os/corebox/pkg/model/lockfile"
 )
 
@@ -74,7 +72,7 @@ const (
 
 // Term returns the zero value, which has expired, if there is none.
 func (f Files) Term() Term {
-	term, _ := read[Term](f.path(TermExtension)) // an unreadable one vouches for nothing
+	term, _ := jsonfile.ReadOptional[Term](f.path(TermExtension)) // an unreadable one vouches for nothing
 	return term
 }
 
@@ -86,37 +84,18 @@ func (f Files) RemoveTerm() error { return remove(f.path(TermExtension)) }
 
 // Phase returns that of the guard.
 func (f Files) Phase() Phase {
-	s, err := read[state](f.path(stateExtension))
+	s, err := jsonfile.ReadOptional[state](f.path(stateExtension))
 	if err != nil {
 		return Stopping // the units may be running
 	}
 	return s.Phase
 }
 
-func read[T Term | state](path string) (value T, err error) {
-	text, err := os.ReadFile(path)
-	if errors.Is(err, fs.ErrNotExist) {
-		return value, nil
-	}
-	if err == nil {
-		err = json.Unmarshal(text, &value)
-	}
-	if err != nil {
-		var zero T
-		return zero, fmt.Errorf("cannot read %s: %w", path, err)
-	}
-	return value, nil
-}
-
 func write[T Term | state](path string, value T) error {
-	text, err := json.Marshal(value)
-	if err != nil {
-		return err
-	}
 	if err := os.MkdirAll(filepath.Dir(path), 0o755); err != nil {
 		return err
 	}
-	return atomicfile.Write(path, text, 0o644)
+	return jsonfile.Write(path, value, 0o644)
 }
 
 func remove(path string) error {

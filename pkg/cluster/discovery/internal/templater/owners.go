@@ -1,8 +1,6 @@
 package templater
 
 import (
-	"encoding/json"
-	"errors"
 	"fmt"
 	"io/fs"
 	"maps"
@@ -10,6 +8,7 @@ import (
 	"path/filepath"
 	"slices"
 
+	"github.com/corebox-os/corebox/pkg/base/jsonfile"
 	"github.com/corebox-os/corebox/pkg/cluster/local"
 )
 
@@ -55,7 +54,7 @@ func (o *Owners) Check(destination string) error {
 func (o *Owners) refresh() error {
 	var now [2]fs.FileInfo
 	for i, path := range []string{ownRecord, groupRecords} {
-		now[i], _ = os.Stat(o.Root.Path(path)) // readRecord reports the error
+		now[i], _ = os.Stat(o.Root.Path(path)) // reading it reports the error
 	}
 	if o.paths != nil && slices.EqualFunc(now[:], o.read[:], func(a, b fs.FileInfo) bool {
 		bothAbsent := a == nil && b == nil
@@ -64,12 +63,12 @@ func (o *Owners) refresh() error {
 	}) {
 		return nil
 	}
-	var own applied
-	var groups map[string]applied
-	if err := readRecord(o.Root.Path(ownRecord), &own); err != nil {
+	own, err := jsonfile.ReadOptional[applied](o.Root.Path(ownRecord))
+	if err != nil {
 		return err
 	}
-	if err := readRecord(o.Root.Path(groupRecords), &groups); err != nil {
+	groups, err := jsonfile.ReadOptional[map[string]applied](o.Root.Path(groupRecords))
+	if err != nil {
 		return err
 	}
 	o.read, o.paths = now, map[string]string{}
@@ -87,15 +86,4 @@ func (o *Owners) add(a applied, owner string) {
 	for path := range a.Record.Appended {
 		o.paths[path] = owner
 	}
-}
-
-func readRecord[T applied | map[string]applied](path string, into *T) error {
-	text, err := os.ReadFile(path)
-	if err == nil {
-		err = json.Unmarshal(text, into)
-	}
-	if err != nil && !errors.Is(err, fs.ErrNotExist) {
-		return fmt.Errorf("cannot read %s: %w", path, err)
-	}
-	return nil
 }

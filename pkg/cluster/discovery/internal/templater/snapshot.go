@@ -11,6 +11,7 @@ import (
 	"go.etcd.io/etcd/api/v3/mvccpb"
 	clientv3 "go.etcd.io/etcd/client/v3"
 
+	"github.com/corebox-os/corebox/pkg/base/clock"
 	"github.com/corebox-os/corebox/pkg/cluster/mirror"
 	"github.com/corebox-os/corebox/pkg/cluster/registry"
 	"github.com/corebox-os/corebox/pkg/model/layout"
@@ -104,9 +105,6 @@ func (s *Snapshot) await(ctx context.Context) {
 	case !s.failed && len(ranges) == 0:
 		<-ctx.Done()
 	case s.failed || mirror.Watch(ctx, s.client, ranges, s.revision, func([]*mvccpb.Event) bool { return false }) != nil:
-		select {
-		case <-ctx.Done():
-		case <-time.After(2 * time.Second):
-		}
+		clock.Sleep(ctx, 2*time.Second)
 	}
 }
