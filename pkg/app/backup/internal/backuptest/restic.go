@@ -1,11 +1,7 @@
 package backuptest
 
 import (
-	"bufio"
-	"bytes"
 	"context"
-	"encoding/binary"
-	"net"
 	"path"
 	"slices"
 	"strconv"
@@ -13,7 +9,6 @@ import (
 	"testing"
 	"time"
 
-	"github.com/moby/moby/api/types/container"
 	"github.com/moby/moby/client"
 
 	"github.com/corebox-os/corebox/pkg/app/backup/internal/repository"
@@ -30,21 +25,14 @@ func Tagged(id, tags string) transfer.Snapshot {
 
 // A resticEngine runs an imitation of restic in each container. A restored directory has one file, with the snapshot's ID.
 type resticEngine struct {
-	*Recorder
+	player
 	Snapshots []transfer.Snapshot
 	IsMissing bool
-	Commands  []string
-	output    []byte // of the last container, with the header of its stream
-	code      int64
-}
-
-func (e *resticEngine) print(stream byte, text []byte) {
-	e.output = append(binary.BigEndian.AppendUint32([]byte{stream, 0, 0, 0}, uint32(len(text))), text...)
 }
 
 func (e *resticEngine) ContainerCreate(_ context.Context, o client.ContainerCreateOptions) (client.ContainerCreateResult, error) {
 	args := o.Config.Cmd
-	e.Commands, e.output, e.code = append(e.Commands, strings.Join(args, " ")), nil, 0
+	e.begin(strings.Join(args, " "))
 	switch {
 	case args[0] == "snapshots" && e.IsMissing:
 		e.print(2, []byte("Fatal: unable to open config file: Stat: stat /repository/config: no such file or directory\nIs there a repository at the following location?\n"))
@@ -61,21 +49,6 @@ func (e *resticEngine) ContainerCreate(_ context.Context, o client.ContainerCrea
 	return client.ContainerCreateResult{ID: "restic"}, nil
 }
 
-func (e *resticEngine) ContainerAttach(context.Context, string, client.ContainerAttachOptions) (client.ContainerAttachResult, error) {
-	conn, _ := net.Pipe()
-	return client.ContainerAttachResult{HijackedResponse: client.HijackedResponse{Conn: conn, Reader: bufio.NewReader(bytes.NewReader(e.output))}}, nil
-}
-
-func (*resticEngine) ContainerStart(context.Context, string, client.ContainerStartOptions) (client.ContainerStartResult, error) {
-	return client.ContainerStartResult{}, nil
-}
-
-func (e *resticEngine) ContainerWait(context.Context, string, client.ContainerWaitOptions) client.ContainerWaitResult {
-	exit := make(chan container.WaitResponse, 1)
-	exit <- container.WaitResponse{StatusCode: e.code}
-	return client.ContainerWaitResult{Result: exit}
-}
-
 func SnapshotOf(id string, day int, tags ...string) transfer.Snapshot {
 	return transfer.Snapshot{
 		ID: id, Time: time.Date(2026, 1, day, 0, 0, 0, 0, time.UTC), Group: "shop", Paths: []string{transfer.FilesPath + "data", transfer.DefinitionPath},
@@ -86,7 +59,7 @@ func SnapshotOf(id string, day int, tags ...string) transfer.Snapshot {
 // NewRepository returns the repository of a service which runs, and has written "live" to the directory that it mounts at /data.
 // The snapshots are listed in no order, as a repository with several hosts may have them.
 func NewRepository(t *testing.T) (r *repository.Repository, e *resticEngine, dir string) {
-	e = &resticEngine{Recorder: NewRecorder(t), Snapshots: []transfer.Snapshot{SnapshotOf("tuesday", 6), SnapshotOf("friday", 9), SnapshotOf("monday", 5)}}
+	e = &resticEngine{player: player{Recorder: NewRecorder(t)}, Snapshots: []transfer.Snapshot{SnapshotOf("tuesday", 6), SnapshotOf("friday", 9), SnapshotOf("monday", 5)}}
 	dir = observe.RealPath(e.Local.Path("disk", "data"))
 	write(t, e.Local.Path(), "disk/data/rows=live")
 	e.Runs("db-1", "db", dir)

@@ -21,18 +21,33 @@ type Result struct {
 	Code           int64
 }
 
-// A Script is an engine whose containers end as a function says.
-type Script struct {
+// A player is an engine whose last container ends with some output and an exit code.
+type player struct {
 	*Recorder
 	Commands []string
-	respond  func(command, hostname string) Result
-	last     Result
+	output   []byte // with the headers of its streams
+	code     int64
+}
+
+func (p *player) begin(command string) {
+	p.Commands, p.output, p.code = append(p.Commands, command), nil, 0
+}
+
+func (p *player) print(stream byte, text []byte) {
+	p.output = binary.BigEndian.AppendUint32(append(p.output, stream, 0, 0, 0), uint32(len(text)))
+	p.output = append(p.output, text...)
+}
+
+// A Script is an engine whose containers end as a function says.
+type Script struct {
+	player
+	respond func(command, hostname string) Result
 }
 
 // NewScripted returns the repository of an exclusive operation, whose runs of restic end as a function says.
 func NewScripted(t *testing.T, respond func(command, hostname string) Result) (*repository.Repository, *Script) {
 	r, e, _ := NewRepository(t)
-	s := &Script{Recorder: e.Recorder, respond: respond}
+	s := &Script{player: player{Recorder: e.Recorder}, respond: respond}
 	r.Op.Node.Docker = SilentCli{Boxd: s}
 	unlock, err := r.Op.BeginAt(t.Context(), t.TempDir()+"/lock")
 	if err != nil {
@@ -54,27 +69,25 @@ func (s *Script) Verbs() string {
 
 func (s *Script) ContainerCreate(_ context.Context, o client.ContainerCreateOptions) (client.ContainerCreateResult, error) {
 	command := strings.Join(o.Config.Cmd, " ")
-	s.Commands, s.last = append(s.Commands, command), s.respond(command, o.Config.Hostname)
+	result := s.respond(command, o.Config.Hostname)
+	s.begin(command)
+	s.print(1, []byte(result.Stdout+"\n")) // first, whatever restic has written first
+	s.print(2, []byte(result.Stderr+"\n"))
+	s.code = result.Code
 	return client.ContainerCreateResult{ID: "restic"}, nil
 }
 
-// ContainerAttach has the standard output first, whatever restic has written first.
-func (s *Script) ContainerAttach(context.Context, string, client.ContainerAttachOptions) (client.ContainerAttachResult, error) {
-	var frames []byte
-	for stream, text := range []string{s.last.Stdout + "\n", s.last.Stderr + "\n"} {
-		frames = binary.BigEndian.AppendUint32(append(frames, byte(1+stream), 0, 0, 0), uint32(len(text)))
-		frames = append(frames, text...)
-	}
+func (p *player) ContainerAttach(context.Context, string, client.ContainerAttachOptions) (client.ContainerAttachResult, error) {
 	conn, _ := net.Pipe()
-	return client.ContainerAttachResult{HijackedResponse: client.HijackedResponse{Conn: conn, Reader: bufio.NewReader(bytes.NewReader(frames))}}, nil
+	return client.ContainerAttachResult{HijackedResponse: client.HijackedResponse{Conn: conn, Reader: bufio.NewReader(bytes.NewReader(p.output))}}, nil
 }
 
-func (*Script) ContainerStart(context.Context, string, client.ContainerStartOptions) (client.ContainerStartResult, error) {
+func (*player) ContainerStart(context.Context, string, client.ContainerStartOptions) (client.ContainerStartResult, error) {
 	return client.ContainerStartResult{}, nil
 }
 
-func (s *Script) ContainerWait(context.Context, string, client.ContainerWaitOptions) client.ContainerWaitResult {
+func (p *player) ContainerWait(context.Context, string, client.ContainerWaitOptions) client.ContainerWaitResult {
 	exit := make(chan container.WaitResponse, 1)
-	exit <- container.WaitResponse{StatusCode: s.last.Code}
+	exit <- container.WaitResponse{StatusCode: p.code}
 	return client.ContainerWaitResult{Result: exit}
 }
