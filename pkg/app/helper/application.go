@@ -49,9 +49,13 @@ func Command(docker command.Cli) *cobra.Command {
 	add("load", cobra.NoArgs, func(ctx context.Context, _ []string) error { return load(ctx, docker) })
 	add("boot", cobra.NoArgs, func(ctx context.Context, _ []string) error { return node.boot(ctx) })
 	add("foresee", cobra.NoArgs, func(ctx context.Context, _ []string) error { return foresee(ctx, node) })
-	add(backend.OneOffVerb, cobra.NoArgs, func(ctx context.Context, _ []string) error { return createOneOff(ctx, node) })
-	add(project.RestartVerb, cobra.NoArgs, func(ctx context.Context, _ []string) error { return restart(ctx, node) })
-	add(project.InventoryVerb, cobra.NoArgs, node.takeInventory)
+	add(backend.OneOffVerb, cobra.NoArgs, withJSON(func(ctx context.Context, o backend.OneOff) project.Verdict {
+		return node.verdict(o.Group, node.createOneOff(ctx, o))
+	}))
+	add(project.RestartVerb, cobra.NoArgs, withJSON(func(ctx context.Context, r project.Restart) project.Verdict {
+		return node.verdict(r.Group, node.restart(ctx, r))
+	}))
+	add(project.InventoryVerb, cobra.NoArgs, withJSON(node.takeInventory))
 	add("start", cobra.ExactArgs(2), func(ctx context.Context, args []string) error { return node.startStandby(ctx, args[0], args[1]) })
 	for _, verb := range []project.Verb{project.Try, project.Restore, project.Check, project.Recreate, project.Repair} {
 		add(string(verb), cobra.MinimumNArgs(2), func(ctx context.Context, args []string) error {
@@ -97,26 +101,23 @@ func exitWithCaller(lifeline io.Reader, cancel func()) {
 	os.Exit(1)
 }
 
-// createOneOff is the other side of backend.CreateOneOff.
-func createOneOff(ctx context.Context, node node) error {
-	var o backend.OneOff
-	if err := json.NewDecoder(os.Stdin).Decode(&o); err != nil {
-		return err
+// withJSON makes a verb that decodes its request from the standard input, and encodes its reply to the standard output.
+func withJSON[Request, Reply any](handle func(context.Context, Request) Reply) func(context.Context, []string) error {
+	return func(ctx context.Context, _ []string) error {
+		var request Request
+		if err := json.NewDecoder(os.Stdin).Decode(&request); err != nil {
+			return err
+		}
+		return json.NewEncoder(os.Stdout).Encode(handle(ctx, request))
 	}
-	return json.NewEncoder(os.Stdout).Encode(node.oneOff(ctx, o))
 }
 
-// restart decodes the request of helpercall.RunRestart, and encodes its result.
-func restart(ctx context.Context, node node) error {
-	var r project.Restart
-	if err := json.NewDecoder(os.Stdin).Decode(&r); err != nil {
-		return err
+// verdict describes how a request about a group has ended.
+func (n node) verdict(group string, err error) project.Verdict {
+	if err == nil {
+		return project.Verdict{}
 	}
-	var v project.Verdict
-	if err := node.restart(ctx, r); err != nil {
-		v.Problem, v.Cause = observe.Redact(projectdir.Local{Root: node.root, Group: r.Group}, err.Error()), errcode.CauseOf(err)
-	}
-	return json.NewEncoder(os.Stdout).Encode(v)
+	return project.Verdict{Problem: observe.Redact(projectdir.Local{Root: n.root, Group: group}, err.Error()), Cause: errcode.CauseOf(err)}
 }
 
 // foresee is the other side of helpercall.Foresee.

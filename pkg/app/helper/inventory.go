@@ -4,8 +4,6 @@ package helper
 
 import (
 	"context"
-	"encoding/json"
-	"os"
 
 	"github.com/corebox-os/corebox/pkg/app/backup/operation"
 	"github.com/corebox-os/corebox/pkg/app/reconcile/inventory"
@@ -13,12 +11,7 @@ import (
 )
 
 // takeInventory is the other side of helpercall.Inventory.
-func (n node) takeInventory(ctx context.Context, _ []string) error {
-	var request project.InventoryRequest
-	if err := json.NewDecoder(os.Stdin).Decode(&request); err != nil {
-		return err
-	}
-	var reply project.InventoryReply
+func (n node) takeInventory(ctx context.Context, request project.InventoryRequest) (reply project.InventoryReply) {
 	err := n.deleteLeftovers(ctx, request)
 	if err == nil {
 		reply.Stored, err = inventory.List(ctx, n.docker.Client(), n.root, request)
@@ -26,7 +19,7 @@ func (n node) takeInventory(ctx context.Context, _ []string) error {
 	if err != nil {
 		reply.Failure = err.Error()
 	}
-	return json.NewEncoder(os.Stdout).Encode(reply)
+	return reply
 }
 
 func (n node) deleteLeftovers(ctx context.Context, request project.InventoryRequest) error {

@@ -12,24 +12,14 @@ import (
 	"github.com/docker/compose/v5/pkg/api"
 
 	"github.com/corebox-os/corebox/pkg/app/console/backend"
-	"github.com/corebox-os/corebox/pkg/app/reconcile/observe"
 	"github.com/corebox-os/corebox/pkg/app/reconcile/spec"
 	"github.com/corebox-os/corebox/pkg/box/entrance"
-	"github.com/corebox-os/corebox/pkg/box/projectdir"
-	"github.com/corebox-os/corebox/pkg/model/errcode"
 	"github.com/corebox-os/corebox/pkg/model/project"
 	discovery "github.com/corebox-os/corebox/pkg/model/service"
 )
 
-// oneOff is `docker compose run --rm --no-deps`, but for the start. It waits for a turn of the group to end.
-func (n node) oneOff(ctx context.Context, o backend.OneOff) project.Verdict {
-	l := projectdir.Local{Root: n.root, Group: o.Group}
-	if err := n.createOneOff(ctx, o); err != nil {
-		return project.Verdict{Problem: observe.Redact(l, err.Error()), Cause: errcode.CauseOf(err)}
-	}
-	return project.Verdict{}
-}
-
+// createOneOff is `docker compose run --rm --no-deps`, but for the start. It waits for a turn of the group to end.
+// It is the other side of backend.CreateOneOff.
 func (n node) createOneOff(ctx context.Context, o backend.OneOff) error {
 	e := n.engine(o.Group)
 	unlock, err := e.Lock(ctx, project.TurnLock)
