@@ -188,8 +188,13 @@ func mark(name string, set bool) error {
 	if !set {
 		return os.RemoveAll(name)
 	}
+	return WriteMark(name, "")
+}
+
+// WriteMark writes a file that need not outlast a boot, and creates its directory.
+func WriteMark(name, text string) error {
 	if err := os.MkdirAll(filepath.Dir(name), 0o755); err != nil {
 		return err
 	}
-	return os.WriteFile(name, nil, 0o600)
+	return os.WriteFile(name, []byte(text), 0o600)
 }

@@ -104,7 +104,7 @@ func (d *draft) takeVolumes(mounts, written []types.ServiceVolumeConfig) error {
 		var err error
 		switch {
 		case m.Type == types.VolumeTypeVolume && m.Source == "":
-			d.keepsData(anonymousVolume(d.Name, m.Target))
+			d.keepsData(project.AnonymousVolume(d.Name, m.Target))
 		case m.Type == types.VolumeTypeVolume:
 			err = d.takeVolume(m.Source)
 		case m.Type != types.VolumeTypeBind:
@@ -122,10 +122,6 @@ func (d *draft) takeVolumes(mounts, written []types.ServiceVolumeConfig) error {
 	return nil
 }
 
-func anonymousVolume(service, target string) string {
-	return project.AnonymousVolume(service, target)
-}
-
 // dataOfImage returns the anonymous volumes that a service gets only because its image declares them.
 func dataOfImage(c types.ServiceConfig, declared []string) (data []string) {
 	var mounted []string
@@ -138,7 +134,7 @@ func dataOfImage(c types.ServiceConfig, declared []string) (data []string) {
 	}
 	for _, target := range declared {
 		if !slices.Contains(mounted, path.Clean(target)) && !project.IsScratchPath(path.Clean(target)) {
-			data = append(data, anonymousVolume(c.Name, target))
+			data = append(data, project.AnonymousVolume(c.Name, target))
 		}
 	}
 	return data

@@ -25,11 +25,7 @@ func (r *reader) publishPrivatePorts() error {
 		if !given {
 			continue
 		}
-		list, isList := value.([]any)
-		if !isList {
-			list = []any{value}
-		}
-		for _, entry := range list {
+		for _, entry := range asList(value) {
 			port, err := privatePort(fmt.Sprint(entry), config)
 			if err != nil {
 				return fmt.Errorf("service %s: %s.%s: %w", name, extension, privatePorts, err)

@@ -40,13 +40,9 @@ func namesIn(s types.ServiceConfig) []string {
 	for _, m := range s.Volumes {
 		names = append(names, m.Source, m.Target)
 	}
-	settings, _ := s.Extensions[extension].(map[string]any) // takeSettings refuses another type
-	sites, isList := settings[httpsKey].([]any)
-	if !isList {
-		sites = []any{settings[httpsKey]}
-	}
+	settings, _ := s.Extensions[extension].(map[string]any)       // takeSettings refuses another type
 	likeDomains := regexp.MustCompile(`^[\pL\d*.,/_ -]+(:\d+)?$`) // anything else may be a secret in the wrong place
-	for _, site := range sites {
+	for _, site := range asList(settings[httpsKey]) {
 		if text, _ := site.(string); strings.Contains(text, ".") && likeDomains.MatchString(text) {
 			names = append(names, text, strings.ToLower(text))
 		}

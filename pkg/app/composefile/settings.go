@@ -244,3 +244,11 @@ func (r *reader) constraints(config types.ServiceConfig) (labels.Selector, error
 	}
 	return selector, nil
 }
+
+// asList reads a setting that takes one value or a list of them.
+func asList(value any) []any {
+	if list, isList := value.([]any); isList {
+		return list
+	}
+	return []any{value}
+}

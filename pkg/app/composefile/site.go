@@ -98,11 +98,7 @@ func readSwitch(value any) (bool, error) {
 
 // readWords takes a list, or text with spaces or commas, because a variable can give only that.
 func readWords(value any) (words []string) {
-	list, isList := value.([]any)
-	if !isList {
-		list = []any{value}
-	}
-	for _, entry := range list {
+	for _, entry := range asList(value) {
 		text, _ := entry.(string)
 		found := strings.Fields(strings.ReplaceAll(text, ",", " "))
 		if len(found) == 0 {

@@ -9,6 +9,8 @@ import (
 	"net"
 	"sync"
 	"time"
+
+	"github.com/corebox-os/corebox/pkg/base/clock"
 )
 
 const (
@@ -106,14 +108,10 @@ func forward(w *wire, p Process) error {
 }
 
 func keepAlive(ctx context.Context, w *wire) error {
-	for {
-		select {
-		case <-ctx.Done():
-			return nil
-		case <-time.After(keepalive):
-		}
+	for clock.Sleep(ctx, keepalive) {
 		if w.send(stdout, nil) != nil {
 			return errLeft
 		}
 	}
+	return nil
 }

@@ -81,14 +81,7 @@ func tmpfsTargets(c container.InspectResponse) []string {
 }
 
 // mountOver returns the target of the innermost mount that has a path, or "".
-func (f FS) mountOver(name string) (over string) {
-	for target := range f.mounts {
-		if spec.IsBelow(target, name) && len(target) > len(over) {
-			over = target
-		}
-	}
-	return over
-}
+func (f FS) mountOver(name string) string { return spec.Innermost(maps.Keys(f.mounts), name) }
 
 // IsMountPoint reports whether something is mounted at a path.
 func (f FS) IsMountPoint(name string) bool { return f.mountOver(name) == name }

@@ -119,7 +119,7 @@ func (c *copying) chooseSnapshot(ctx context.Context, r *repository.Repository) 
 // visitMounts puts the mounts together as the service saw them: the mount that has the path, and the mounts below the path.
 func (c *copying) visitMounts(ctx context.Context, r *repository.Repository, s transfer.Snapshot, visit tarcopy.Visitor) error {
 	wanted, targets := path.Clean(c.request.Path), s.Targets()
-	over := locate.Innermost(targets, wanted)
+	over := spec.Innermost(slices.Values(targets), wanted)
 	inner := state.Without(targets, func(target string) bool { return target == over || !spec.IsBelow(wanted, target) })
 	if s.HasDump() && s.Tag(transfer.ServerTag) == "" {
 		c.op.Notef("the snapshot has the database as a dump, and not as files; --dump copies that")

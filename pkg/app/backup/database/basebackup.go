@@ -5,13 +5,11 @@ import (
 	"encoding/binary"
 	"errors"
 	"fmt"
-	"io/fs"
 	"os"
 	"path"
 	"regexp"
 	"strconv"
 	"strings"
-	"syscall"
 )
 
 // This file takes a base backup of Postgres, with the low-level API of its manual's chapter on continuous archiving.
@@ -123,18 +121,7 @@ func (b *BaseBackup) Complete(dir *os.Root) error {
 	if err != nil {
 		return err
 	}
-	info, err := dir.Stat(".")
-	if err != nil {
-		return err
-	}
-	if err := dir.Remove(LabelFile); err != nil && !errors.Is(err, fs.ErrNotExist) {
-		return err
-	}
-	if err := dir.WriteFile(LabelFile, label, 0o600); err != nil {
-		return err
-	}
-	owner := info.Sys().(*syscall.Stat_t)
-	return dir.Lchown(LabelFile, int(owner.Uid), int(owner.Gid))
+	return replaceIn(dir, LabelFile, label)
 }
 
 // Close lets the server recycle its WAL again. It may be repeated.

@@ -10,6 +10,8 @@ import (
 	"slices"
 	"strings"
 	"time"
+
+	"github.com/corebox-os/corebox/pkg/base/clock"
 )
 
 // This file makes the files of MariaDB and MySQL fit for a paused copy. InnoDB recovers from any instant by itself.
@@ -45,10 +47,7 @@ func (s *Server) Lock(ctx context.Context) (lock *Lock, err error) {
 		if err == nil {
 			return lock, nil
 		}
-		select {
-		case <-ctx.Done():
-		case <-time.After(time.Second): // for the writes that have waited
-		}
+		clock.Sleep(ctx, time.Second) // for the writes that have waited
 	}
 	return nil, fmt.Errorf("cannot lock the tables of %s that are not InnoDB's: %w", s.Engine, err)
 }

@@ -49,10 +49,10 @@ func (b Branch) Begin() error {
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return err
 	}
-	if err := b.write(autoConf, append(settings, recoverySettings...)); err != nil {
+	if err := replaceIn(b.Restored, autoConf, append(settings, recoverySettings...)); err != nil {
 		return err
 	}
-	return b.write(recoverySignal, nil)
+	return replaceIn(b.Restored, recoverySignal, nil)
 }
 
 func (b Branch) copyHistories() error {
@@ -65,10 +65,10 @@ func (b Branch) copyHistories() error {
 		if err != nil {
 			return err
 		}
-		if err := b.write(name, history); err != nil {
+		if err := replaceIn(b.Restored, name, history); err != nil {
 			return err
 		}
-		if err := b.write(statusOf(name)+".done", nil); err != nil {
+		if err := replaceIn(b.Restored, statusOf(name)+".done", nil); err != nil {
 			return err
 		}
 	}
@@ -81,7 +81,7 @@ func (b Branch) End() error {
 	if err != nil {
 		return err
 	}
-	if err := b.write(autoConf, bytes.TrimSuffix(settings, []byte(recoverySettings))); err != nil {
+	if err := replaceIn(b.Restored, autoConf, bytes.TrimSuffix(settings, []byte(recoverySettings))); err != nil {
 		return err
 	}
 	histories, _ := fs.Glob(b.Restored.FS(), "pg_wal/*.history") // likewise
@@ -115,20 +115,20 @@ func (b Branch) mayBeUnarchived(ready string) bool {
 
 func statusOf(name string) string { return path.Join("pg_wal/archive_status", path.Base(name)) }
 
-// write gives a file to the owner of the restored directory.
-func (b Branch) write(name string, content []byte) error {
-	info, err := b.Restored.Stat(".")
+// replaceIn writes a file, and gives it to the owner of the directory.
+func replaceIn(dir *os.Root, name string, content []byte) error {
+	info, err := dir.Stat(".")
 	if err != nil {
 		return err
 	}
-	if err := b.Restored.Remove(name); err != nil && !errors.Is(err, fs.ErrNotExist) {
+	if err := dir.Remove(name); err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return err
 	}
-	if err := b.Restored.WriteFile(name, content, 0o600); err != nil {
+	if err := dir.WriteFile(name, content, 0o600); err != nil {
 		return err
 	}
 	owner := info.Sys().(*syscall.Stat_t)
-	return b.Restored.Lchown(name, int(owner.Uid), int(owner.Gid))
+	return dir.Lchown(name, int(owner.Uid), int(owner.Gid))
 }
 
 // readSmall reads a file that a container has written, and that may therefore be anything.

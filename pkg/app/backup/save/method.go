@@ -190,7 +190,9 @@ func (b *backup) serversIn(l locate.Location) []*database.Server {
 	for _, other := range b.capture.data {
 		targets = append(targets, other.Target)
 	}
-	return state.Without(b.db.servers, func(s *database.Server) bool { return !s.HasDumps() || locate.Innermost(targets, s.Dir) != l.Target })
+	return state.Without(b.db.servers, func(s *database.Server) bool {
+		return !s.HasDumps() || spec.Innermost(slices.Values(targets), s.Dir) != l.Target
+	})
 }
 
 // tables returns -1 if they were not counted.

@@ -17,6 +17,7 @@ import (
 	"github.com/corebox-os/corebox/pkg/app/runs"
 	"github.com/corebox-os/corebox/pkg/app/store/records"
 	"github.com/corebox-os/corebox/pkg/app/supply"
+	"github.com/corebox-os/corebox/pkg/base/clock"
 	"github.com/corebox-os/corebox/pkg/box/projectdir"
 	"github.com/corebox-os/corebox/pkg/box/rehearsal"
 	"github.com/corebox-os/corebox/pkg/cluster/local"
@@ -162,10 +163,7 @@ func (t *Task) Conclude(ctx context.Context, failure error, also func(*runs.Reco
 func (t *Task) persist(ctx context.Context, attempt func() error) {
 	for err := attempt(); err != nil && ctx.Err() == nil; err = attempt() {
 		t.Host().Warnf("%v; trying again", err)
-		select {
-		case <-ctx.Done():
-		case <-time.After(10 * time.Second):
-		}
+		clock.Sleep(ctx, 10*time.Second)
 	}
 }
 

@@ -9,6 +9,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/corebox-os/corebox/pkg/base/clock"
 	"github.com/corebox-os/corebox/pkg/model/errcode"
 )
 
@@ -63,10 +64,7 @@ func Serve(ctx context.Context, in io.Reader, out io.Writer, handle Handler, end
 	beating.Go(func() {
 		defer cancel()
 		for ctx.Err() == nil && w.send(alive, nil) == nil {
-			select {
-			case <-ctx.Done():
-			case <-time.After(heartbeat):
-			}
+			clock.Sleep(ctx, heartbeat)
 		}
 	})
 	stream := &Stream{wire: w}

@@ -16,6 +16,7 @@ import (
 	"github.com/corebox-os/corebox/pkg/app/rollout"
 	"github.com/corebox-os/corebox/pkg/base/atomicfile"
 	"github.com/corebox-os/corebox/pkg/base/clock"
+	"github.com/corebox-os/corebox/pkg/base/jsonfile"
 	"github.com/corebox-os/corebox/pkg/cluster/registry"
 	"github.com/corebox-os/corebox/pkg/model/layout"
 	"github.com/corebox-os/corebox/pkg/model/project"
@@ -40,8 +41,7 @@ type savedView struct {
 // readCopy comes BEFORE follow. Without a usable file, the view waits for the store.
 func (v *view) readCopy(file string) {
 	var saved savedView
-	text, err := os.ReadFile(file)
-	if err != nil || json.Unmarshal(text, &saved) != nil {
+	if jsonfile.Read(file, &saved) != nil {
 		return
 	}
 	v.keys = keys{saved.Groups, saved.Rollouts, saved.Nodes, map[string]service.Instance{}}

@@ -3,7 +3,6 @@ package workload
 import (
 	"context"
 	"os"
-	"path"
 	"slices"
 	"time"
 
@@ -11,6 +10,7 @@ import (
 	"github.com/moby/moby/api/types/events"
 	"github.com/moby/moby/client"
 
+	"github.com/corebox-os/corebox/pkg/app/census"
 	"github.com/corebox-os/corebox/pkg/model/project"
 )
 
@@ -51,7 +51,7 @@ func (n Node) noteExit(ctx context.Context, boxd *client.Client, event events.Me
 	switch event.Action {
 	case events.ActionOOM:
 		kills[id] = at
-		return writeNote(n.killFile(id), at.Format(time.RFC3339Nano))
+		return census.WriteMark(n.killFile(id), at.Format(time.RFC3339Nano))
 	case events.ActionDestroy:
 		if err := os.RemoveAll(n.exitFile(id)); err != nil {
 			return err
@@ -65,7 +65,7 @@ func (n Node) noteExit(ctx context.Context, boxd *client.Client, event events.Me
 				at = slices.MinFunc([]time.Time{at, parseTime(found.Container.State.FinishedAt)}, time.Time.Compare)
 			}
 		}
-		return writeNote(n.exitFile(id), causeOfExit(event.Actor.Attributes["exitCode"], at.Sub(killed)))
+		return census.WriteMark(n.exitFile(id), causeOfExit(event.Actor.Attributes["exitCode"], at.Sub(killed)))
 	}
 	return nil
 }
@@ -80,13 +80,6 @@ func causeOfExit(code string, sinceKill time.Duration) string {
 		return outOfMemory
 	}
 	return "exit code " + code
-}
-
-func writeNote(file, text string) error {
-	if err := os.MkdirAll(path.Dir(file), 0o755); err != nil {
-		return err
-	}
-	return os.WriteFile(file, []byte(text), 0o600)
 }
 
 // describeLoop leaves the exit code out, because a problem's text must stay the same.

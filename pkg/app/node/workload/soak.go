@@ -2,7 +2,6 @@ package workload
 
 import (
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"io/fs"
@@ -15,7 +14,7 @@ import (
 	"github.com/moby/moby/client"
 
 	"github.com/corebox-os/corebox/pkg/app/census"
-	"github.com/corebox-os/corebox/pkg/base/atomicfile"
+	"github.com/corebox-os/corebox/pkg/base/jsonfile"
 	"github.com/corebox-os/corebox/pkg/box/projectdir"
 	"github.com/corebox-os/corebox/pkg/model/finding"
 	"github.com/corebox-os/corebox/pkg/model/project"
@@ -49,22 +48,17 @@ func (n Node) BeginSoak(turn, group, digest string, now time.Time) error {
 		Units []string `json:"units"`
 	}
 	s := Soak{Group: group, Digest: digest, Since: now}
-	text, _ := os.ReadFile(n.Root.Path(trialFile)) // the turn of an application may have a file of its own
-	if json.Unmarshal(text, &trial) == nil && trial.ID == turn {
+	if jsonfile.Read(n.Root.Path(trialFile), &trial) == nil && trial.ID == turn { // the turn of an application may have a file of its own
 		s.Units = trial.Units
 	}
 	return n.saveSoak(s)
 }
 
 func (n Node) saveSoak(s Soak) error {
-	text, err := json.Marshal(s)
-	if err != nil {
-		return err
-	}
 	if err := os.MkdirAll(n.Root.Path(soaksDir), 0o700); err != nil {
 		return err
 	}
-	return atomicfile.Write(n.soakFile(s.Group), text, 0o600)
+	return jsonfile.Write(n.soakFile(s.Group), s, 0o600)
 }
 
 // EndSoak forgets a group's soak, if it has one.
@@ -80,7 +74,7 @@ func (n Node) Soaks() (all []Soak) {
 	files, _ := filepath.Glob(n.soakFile("*")) // the pattern is valid
 	for _, file := range files {
 		var s Soak
-		if text, err := os.ReadFile(file); err == nil && json.Unmarshal(text, &s) == nil {
+		if jsonfile.Read(file, &s) == nil {
 			all = append(all, s)
 		}
 	}

@@ -206,12 +206,7 @@ func (p *adoptionPlanner) forgetAdoptions() {
 // WithAdopted returns a service with the adopted places that stand for its mounts.
 func WithAdopted(r spec.Request, record state.Record, s spec.Service) spec.Service {
 	for _, m := range s.Mounts {
-		innermost := ""
-		for location := range record.Adopted {
-			if spec.IsBelow(location, m.Location) && len(location) > len(innermost) {
-				innermost = location
-			}
-		}
+		innermost := spec.Innermost(maps.Keys(record.Adopted), m.Location)
 		if innermost == "" {
 			continue
 		}

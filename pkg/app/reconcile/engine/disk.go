@@ -1,9 +1,7 @@
 package engine
 
 import (
-	"os"
-	"path/filepath"
-
+	"github.com/corebox-os/corebox/pkg/app/census"
 	"github.com/corebox-os/corebox/pkg/app/reconcile/observe"
 	"github.com/corebox-os/corebox/pkg/app/reconcile/shipping"
 	"github.com/corebox-os/corebox/pkg/app/reconcile/spec"
@@ -35,11 +33,7 @@ func (*Engine) Sweep(f *state.Facts, treatments map[string]state.Treatment) erro
 }
 
 func (e *Engine) MarkBooted(service string) error {
-	name := observe.BootMark(e.Local, service)
-	if err := os.MkdirAll(filepath.Dir(name), 0o755); err != nil {
-		return err
-	}
-	return os.WriteFile(name, nil, 0o600)
+	return census.WriteMark(observe.BootMark(e.Local, service), "")
 }
 
 func (*Engine) NoteRollBack(f *state.Facts) error { return shipping.NoteRollBack(f) }

@@ -10,6 +10,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"github.com/corebox-os/corebox/pkg/base/clock"
 	"github.com/corebox-os/corebox/pkg/box/projectdir"
 	"github.com/corebox-os/corebox/pkg/model/project"
 )
@@ -26,10 +27,8 @@ func Await(ctx context.Context, holds func() (bool, error)) error {
 		if done || err != nil {
 			return err
 		}
-		select {
-		case <-ctx.Done():
+		if !clock.Sleep(ctx, pollInterval) {
 			return context.Cause(ctx)
-		case <-time.After(pollInterval):
 		}
 	}
 }
@@ -82,10 +81,7 @@ func (e *Engine) Sleep(ctx context.Context, d time.Duration) {
 		e.flockSteps(unix.LOCK_UN)
 		defer e.flockSteps(unix.LOCK_EX)
 	}
-	select {
-	case <-ctx.Done():
-	case <-time.After(d):
-	}
+	clock.Sleep(ctx, d)
 }
 
 func (e *Engine) flockSteps(how int) {

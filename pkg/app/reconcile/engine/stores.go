@@ -2,6 +2,7 @@ package engine
 
 import (
 	"context"
+	"sync"
 	"time"
 
 	"github.com/moby/moby/client"
@@ -25,14 +26,11 @@ func (e *Engine) StopStore(ctx context.Context, c *state.Container, limit time.D
 		return e.Stop(ctx, c)
 	}
 	stopping, stopped := context.WithCancel(ctx)
-	watched := make(chan struct{})
-	go func() {
-		defer close(watched)
-		e.killWhenIdle(stopping, c, grace)
-	}()
+	var watcher sync.WaitGroup
+	watcher.Go(func() { e.killWhenIdle(stopping, c, grace) })
 	_, err = e.Engine.ContainerStop(ctx, c.ID, client.ContainerStopOptions{Timeout: new(int(limit.Seconds()))})
 	stopped()
-	<-watched
+	watcher.Wait()
 	if err != nil {
 		return unlessGone(err)
 	}

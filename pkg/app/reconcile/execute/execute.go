@@ -204,9 +204,9 @@ func cannotStart(err error) error {
 	return fmt.Errorf("cannot start: %w", err)
 }
 
-// observe returns the facts about the services as the plan has them.
-func (r *run) observe(ctx context.Context) (*state.Facts, error) {
-	facts, err := r.Host.Observe(ctx, r.plan.Request)
+// observe returns the facts about the services of a request, and fails if some state cannot be read.
+func (r *run) observe(ctx context.Context, request spec.Request) (*state.Facts, error) {
+	facts, err := r.Host.Observe(ctx, request)
 	if err != nil {
 		return nil, err
 	}
@@ -366,7 +366,7 @@ func (r *run) sweep(ctx context.Context) error {
 	if !r.facts.HasFiles {
 		return nil
 	}
-	facts, err := r.observe(ctx)
+	facts, err := r.observe(ctx, r.plan.Request)
 	if err != nil {
 		return err
 	}

@@ -89,11 +89,7 @@ func (u update) lookAt(ctx context.Context, service string) (state.Status, error
 
 // observeOwn is observe for a question about the service and its data.
 func (u update) observeOwn(ctx context.Context) (*state.Facts, error) {
-	facts, err := u.Host.Observe(ctx, u.focusedOn(u.Service.Name))
-	if err != nil {
-		return nil, err
-	}
-	return facts, facts.Unreadable
+	return u.observe(ctx, u.focusedOn(u.Service.Name))
 }
 
 // awaitTurn waits for the service's secrets and dependencies. Its old containers serve meanwhile.

@@ -115,16 +115,11 @@ func (s *Tree) sourceOf(name string) string {
 	return source
 }
 
-func (s *Tree) findSource(name string) (source string) {
+func (s *Tree) findSource(name string) string {
 	if !slices.ContainsFunc(s.writable, func(dir string) bool { return spec.IsBelow(dir, name) }) {
 		return ""
 	}
-	for _, other := range s.sources {
-		if spec.IsBelow(other, name) && len(other) > len(source) {
-			source = other
-		}
-	}
-	return source
+	return spec.Innermost(slices.Values(s.sources), name)
 }
 
 // sourcesOf returns the mounts that a service has files in, and that can be written to.

@@ -2,6 +2,7 @@ package spec
 
 import (
 	"fmt"
+	"iter"
 	"path"
 	"slices"
 	"strings"
@@ -156,6 +157,16 @@ func Below(dir, name string) (rest string, is bool) {
 func IsBelow(dir, name string) bool {
 	_, is := Below(dir, name)
 	return is
+}
+
+// Innermost returns the longest of some directories that has a path, or "".
+func Innermost(dirs iter.Seq[string], name string) (found string) {
+	for dir := range dirs {
+		if IsBelow(dir, name) && len(dir) > len(found) {
+			found = dir
+		}
+	}
+	return found
 }
 
 // Overlap reports whether one path is, or is in, the other.

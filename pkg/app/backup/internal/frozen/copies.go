@@ -19,6 +19,7 @@ import (
 
 	"github.com/corebox-os/corebox/pkg/app/backup/internal/filechange"
 	"github.com/corebox-os/corebox/pkg/app/backup/treecopy"
+	"github.com/corebox-os/corebox/pkg/base/clock"
 )
 
 // This file chooses and copies the files that may change before they are read, and reads all files.
@@ -71,10 +72,7 @@ func (v *View) Settle(ctx context.Context, bytes int64) error {
 	if unsettled <= bytes {
 		return nil
 	}
-	select {
-	case <-ctx.Done():
-	case <-time.After(time.Until(v.scanned.Add(v.granularity))):
-	}
+	clock.Sleep(ctx, time.Until(v.scanned.Add(v.granularity)))
 	return v.Scan(ctx, false)
 }
 

@@ -10,22 +10,11 @@ import (
 
 	"github.com/corebox-os/corebox/pkg/app/backup/internal/diskspace"
 	"github.com/corebox-os/corebox/pkg/app/backup/treecopy"
-	"github.com/corebox-os/corebox/pkg/app/reconcile/spec"
 )
 
 func IsOtherThanDir(name string) bool {
 	info, err := os.Stat(name)
 	return err == nil && !info.IsDir()
-}
-
-// Innermost returns the target of the mount that has a directory, or "".
-func Innermost(targets []string, dir string) (found string) {
-	for _, target := range targets {
-		if spec.IsBelow(target, dir) && len(target) > len(found) {
-			found = target
-		}
-	}
-	return found
 }
 
 // CheckSpaceBeside fails if a restore would have no space for a second copy of some data. It measures that only on a disk that is half full.

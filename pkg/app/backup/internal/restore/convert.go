@@ -124,7 +124,7 @@ func (c *Conversion) findServer(ctx context.Context, in *state.Container) (*data
 	if server.Method != database.Dump {
 		return nil, locate.Location{}, errors.New("it cannot be dumped, because " + server.Why)
 	}
-	at := slices.IndexFunc(c.clusters, func(l locate.Location) bool { return l.Target == locate.Innermost(in.Targets, server.Dir) })
+	at := slices.IndexFunc(c.clusters, func(l locate.Location) bool { return l.Target == spec.Innermost(slices.Values(in.Targets), server.Dir) })
 	if at < 0 {
 		return nil, locate.Location{}, fmt.Errorf("its data directory %s is in none of its volumes", server.Dir)
 	}

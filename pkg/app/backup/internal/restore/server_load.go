@@ -190,7 +190,7 @@ func (i *instance) showNewPassword(ctx context.Context) {
 
 // handOverServer stages the data directory if the instance has made that elsewhere. It returns the arrivals that have data.
 func (i *instance) handOverServer(ctx context.Context, now database.Description) (filled []staging.Arrival, err error) {
-	target := locate.Innermost(i.container.Targets, now.Dir)
+	target := spec.Innermost(slices.Values(i.container.Targets), now.Dir)
 	if !slices.ContainsFunc(i.setup.arrivals, func(a staging.Arrival) bool { return a.Target == target }) {
 		return nil, fmt.Errorf("%s now keeps its data in %s, which is in none of the volumes that are restored", now.Engine, now.Dir)
 	}

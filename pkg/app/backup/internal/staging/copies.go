@@ -11,6 +11,7 @@ import (
 
 	"github.com/corebox-os/corebox/pkg/app/backup/treecopy"
 	"github.com/corebox-os/corebox/pkg/app/reconcile/observe"
+	"github.com/corebox-os/corebox/pkg/app/tarcopy"
 )
 
 // A LocalCopy is made on one node.
@@ -21,16 +22,10 @@ type LocalCopy struct {
 
 // Pass takes treecopy.Receive, or treecopy.Apply for a copy that need not outlast a power cut.
 func (c LocalCopy) Pass(ctx context.Context, isLast bool, receive func(*bufio.Reader, string) error) error {
-	in, out := io.Pipe()
-	sent := make(chan struct{})
-	go func() {
-		defer close(sent)
-		out.CloseWithError(c.Send(ctx, out, isLast))
-	}()
-	err := receive(bufio.NewReaderSize(in, treecopy.BufferSize), c.To)
-	_ = in.Close() // it never fails
-	<-sent
-	return err
+	return tarcopy.Pipe(
+		func(out io.Writer) error { return c.Send(ctx, out, isLast) },
+		func(in io.Reader) error { return receive(bufio.NewReaderSize(in, treecopy.BufferSize), c.To) },
+	)
 }
 
 // Relocate renames a tree, or copies it to another file system.
