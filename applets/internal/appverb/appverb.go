@@ -42,11 +42,8 @@ type Command struct {
 
 // New returns a Command that finds configs by the options of nodectl.
 func New(call *cli.Call, applets cli.Table, words apps.Words) *Command {
-	c := &Command{Call: call, Words: words, progress: progress.New(call.Err)}
+	c := &Command{Call: call, Applets: ctl.AppletNames(applets), Words: words, progress: progress.New(call.Err)}
 	c.Source = c.NamedFiles
-	for _, applet := range applets {
-		c.Applets = append(c.Applets, applet.Name)
-	}
 	return c
 }
 

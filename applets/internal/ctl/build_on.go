@@ -58,11 +58,9 @@ func withEngineOf(ctx *ucli.Context, name string, action ucli.ActionFunc) error 
 		return fmt.Errorf("cannot use --build-on: %w; without that option, this host's engine builds", err)
 	}
 	var node registry.Node
-	err = WithStore(ctx, func(store *clientv3.Client) (err error) {
-		call, cancel := context.WithTimeout(ctx.Context, 20*time.Second)
-		defer cancel()
+	err = CallStore(ctx, 20*time.Second, func(call context.Context, store *clientv3.Client) (err error) {
 		node, _, err = registry.Get(call, store, name)
-		return ExplainStore(ctx, err)
+		return err
 	})
 	if err != nil {
 		return err

@@ -37,11 +37,9 @@ func TargetEntries(ctx *ucli.Context, others ...layout.Role) (nodeapi.HTTP, []re
 		return transport, nil, err
 	}
 	var entries []registry.Entry
-	err = WithStore(ctx, func(store *clientv3.Client) (err error) {
-		call, cancel := context.WithTimeout(ctx.Context, min(ctx.Duration("timeout"), time.Minute))
-		defer cancel()
+	err = CallStore(ctx, min(ctx.Duration("timeout"), time.Minute), func(call context.Context, store *clientv3.Client) (err error) {
 		entries, _, err = registry.List(call, store, clientv3.WithSerializable())
-		return ExplainStore(ctx, err)
+		return err
 	})
 	if err != nil {
 		return transport, nil, err

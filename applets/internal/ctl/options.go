@@ -116,3 +116,11 @@ func RefuseOperands(commands []*ucli.Command) {
 		}
 	}
 }
+
+// AppletNames returns the names against which configs are checked.
+func AppletNames(applets cli.Table) (names []string) {
+	for _, a := range applets {
+		names = append(names, a.Name)
+	}
+	return names
+}

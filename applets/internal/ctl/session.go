@@ -181,11 +181,9 @@ func sessionAccess(ctx *ucli.Context, name string) (local.Access, error) {
 // sessionNodes needs no quorum. A node that is down may still run a database that has moved, so it must be named.
 func sessionNodes(ctx *ucli.Context, name, service string) ([]registry.Node, error) {
 	var entries []registry.Entry
-	err := WithStore(ctx, func(store *clientv3.Client) (err error) {
-		call, cancel := context.WithTimeout(ctx.Context, ctx.Duration("timeout"))
-		defer cancel()
+	err := CallStore(ctx, ctx.Duration("timeout"), func(call context.Context, store *clientv3.Client) (err error) {
 		entries, err = apps.NodesByService(call, store, name, service)
-		return ExplainStore(ctx, err)
+		return err
 	})
 	if err != nil {
 		return nil, err

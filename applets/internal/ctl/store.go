@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"strings"
+	"time"
 
 	ucli "github.com/urfave/cli/v2"
 	clientv3 "go.etcd.io/etcd/client/v3"
@@ -35,6 +36,15 @@ func WithStore(ctx *ucli.Context, use func(*clientv3.Client) error) error {
 	}
 	access.Interceptor, _ = ctx.Context.Value(interceptorKey{}).(grpc.UnaryClientInterceptor) // most commands have none
 	return access.Use(ctx.Context, use)
+}
+
+// CallStore is WithStore for requests that must end within timeout. It explains the store's errors.
+func CallStore(ctx *ucli.Context, timeout time.Duration, use func(context.Context, *clientv3.Client) error) error {
+	return WithStore(ctx, func(store *clientv3.Client) error {
+		call, cancel := context.WithTimeout(ctx.Context, timeout)
+		defer cancel()
+		return ExplainStore(ctx, use(call, store))
+	})
 }
 
 type interceptorKey struct{}

@@ -30,12 +30,7 @@ func (g groupVerbs) applyCommand() *ucli.Command {
 			&ucli.BoolFlag{Name: "keep-going", Usage: "after a group has failed, still roll out the others, but delete none"},
 			ctl.CredentialsFlag(),
 		}, slices.Concat(appverb.Flags("yes", "no-backup"), scopedConsentFlags())...),
-		Action: func(ctx *ucli.Context) error {
-			if err := ctl.WantOperands(ctx, 1, 1); err != nil {
-				return err
-			}
-			return g.withClient(g.apply)(ctx)
-		},
+		Action: wantingOperands(1, 1, g.withClient(g.apply)),
 	}
 }
 

@@ -16,10 +16,7 @@ import (
 
 // Run runs one of the verbs that work from a workstation. applets are those of a node's image.
 func Run(c *cli.Call, applets cli.Table) error {
-	config := configVerbs{Call: c}
-	for _, a := range applets {
-		config.applets = append(config.applets, a.Name)
-	}
+	config := configVerbs{c, ctl.AppletNames(applets)}
 	app := &ucli.App{
 		Usage:       "Install servers, manage a cluster, and check configs",
 		Description: "nodectl nodes --credentials ./alice\nnodectl config check web.bu",

@@ -28,9 +28,17 @@ func (c clusterVerbs) note(format string, args ...any) {
 
 // asOperator calls use within --timeout, and explains its failure.
 func asOperator(ctx *ucli.Context, use func(context.Context, authority.Authority) error) error {
-	return ctl.WithStore(ctx, func(store *clientv3.Client) error {
-		call, cancel := context.WithTimeout(ctx.Context, ctx.Duration("timeout"))
-		defer cancel()
-		return ctl.ExplainStore(ctx, use(call, authority.New(store)))
+	return ctl.CallStore(ctx, ctx.Duration("timeout"), func(call context.Context, store *clientv3.Client) error {
+		return use(call, authority.New(store))
 	})
+}
+
+// wantingOperands runs action only with least to most operands. ctl.RefuseOperands covers the verbs that take none.
+func wantingOperands(least, most int, action ucli.ActionFunc) ucli.ActionFunc {
+	return func(ctx *ucli.Context) error {
+		if err := ctl.WantOperands(ctx, least, most); err != nil {
+			return err
+		}
+		return action(ctx)
+	}
 }

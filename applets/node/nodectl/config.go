@@ -51,14 +51,11 @@ func (c configVerbs) command() *ucli.Command {
 	}
 }
 
-// operands refuses extra arguments.
-func operands(ctx *ucli.Context, most int) error { return ctl.WantOperands(ctx, 0, most) }
-
 func readDocument(ctx *ucli.Context, most int) (provision.Document, error) {
 	if !ctx.Args().Present() {
 		return provision.Document{}, cli.Usagef("cannot read a config: name a file, or - for standard input")
 	}
-	if err := operands(ctx, most); err != nil {
+	if err := ctl.WantOperands(ctx, 0, most); err != nil {
 		return provision.Document{}, err
 	}
 	d, err := provision.ReadDocument(ctx.Args().First(), ctx.String("files-dir"))

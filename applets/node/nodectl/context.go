@@ -58,16 +58,13 @@ func holderFlags() []ucli.Flag {
 }
 
 func withContextStore(least, most int, action func(*ucli.Context, contexts.Store) error) ucli.ActionFunc {
-	return func(ctx *ucli.Context) error {
-		if err := ctl.WantOperands(ctx, least, most); err != nil {
-			return err
-		}
+	return wantingOperands(least, most, func(ctx *ucli.Context) error {
 		store, err := contexts.UserStore()
 		if err != nil {
 			return err
 		}
 		return action(ctx, store)
-	}
+	})
 }
 
 // addContext selects a workstation's first context. On a node, commands already have a cluster.

@@ -28,9 +28,6 @@ func dashboardCommand(c *cli.Call) *ucli.Command {
 			&ucli.BoolFlag{Name: "no-open", Usage: "only print the URL, even on a desktop"}, ctl.CredentialsFlag(),
 		},
 		Action: func(ctx *ucli.Context) error {
-			if err := ctl.WantOperands(ctx, 0, 0); err != nil {
-				return err
-			}
 			return ctl.WithStore(ctx, func(store *clientv3.Client) error { return serveDashboard(c, ctx, store) })
 		},
 	}

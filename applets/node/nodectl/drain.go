@@ -47,10 +47,7 @@ type nodeCall struct {
 
 // onNode takes the node from the operand, or else the one that nodectl runs on.
 func onNode(action func(nodeCall) error) ucli.ActionFunc {
-	return func(ctx *ucli.Context) error {
-		if err := ctl.WantOperands(ctx, 0, 1); err != nil {
-			return err
-		}
+	return wantingOperands(0, 1, func(ctx *ucli.Context) error {
 		state, stateErr := local.FindRoot().State()
 		withCredentials := ctx.String("credentials") != ""
 		name := state.Node.Name
@@ -65,12 +62,10 @@ func onNode(action func(nodeCall) error) ucli.ActionFunc {
 		if err := registry.CheckName(name); err != nil {
 			return cli.Usagef("%w", err)
 		}
-		return ctl.WithStore(ctx, func(store *clientv3.Client) error {
-			call, cancel := context.WithTimeout(ctx.Context, ctx.Duration("timeout"))
-			defer cancel()
-			return ctl.ExplainStore(ctx, action(nodeCall{call, ctx, store, name, name == state.Node.Name && !withCredentials}))
+		return ctl.CallStore(ctx, ctx.Duration("timeout"), func(call context.Context, store *clientv3.Client) error {
+			return action(nodeCall{call, ctx, store, name, name == state.Node.Name && !withCredentials})
 		})
-	}
+	})
 }
 
 func (n nodeCall) await(drained bool) (*registry.Status, error) {

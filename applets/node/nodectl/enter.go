@@ -19,6 +19,7 @@ import (
 	"github.com/corebox-os/corebox/applets/internal/ctl"
 	"github.com/corebox-os/corebox/pkg/app/client/overview"
 	"github.com/corebox-os/corebox/pkg/base/cli"
+	"github.com/corebox-os/corebox/pkg/base/clock"
 	"github.com/corebox-os/corebox/pkg/cluster/join"
 	"github.com/corebox-os/corebox/pkg/cluster/local"
 	"github.com/corebox-os/corebox/pkg/cluster/registry"
@@ -88,9 +89,6 @@ func (c clusterVerbs) checkTunnel(ctx context.Context, root local.Root, name str
 
 func (c clusterVerbs) init(ctx *ucli.Context) error {
 	settings := registry.Settings{MaxReplicas: ctx.Int("replicas"), CertLifetime: ctx.Duration("cert-lifetime")}
-	if err := ctl.WantOperands(ctx, 0, 0); err != nil {
-		return cli.Usagef("%w", err)
-	}
 	if err := settings.Check(); err != nil {
 		return cli.Usagef("%w", err)
 	}
@@ -143,17 +141,11 @@ func (c clusterVerbs) join(ctx *ucli.Context) error {
 				h.Log.Warnf("%v; retrying", err)
 			}
 			last = err
-			select {
-			case <-ctx.Done():
-			case <-time.After(time.Second):
-			}
+			clock.Sleep(ctx, time.Second)
 		}
 	})
 }
 
 func (c clusterVerbs) leave(ctx *ucli.Context) error {
-	if err := ctl.WantOperands(ctx, 0, 0); err != nil {
-		return err
-	}
 	return c.host().Leave(ctx.Context, ctx.Bool("force"))
 }

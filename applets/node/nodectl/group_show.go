@@ -55,9 +55,6 @@ func (g groupVerbs) statuses(ctx *ucli.Context, store *clientv3.Client) ([]rollo
 }
 
 func (g groupVerbs) list(ctx *ucli.Context) error {
-	if err := ctl.WantOperands(ctx, 0, 0); err != nil {
-		return err
-	}
 	return ctl.WithStore(ctx, func(store *clientv3.Client) error {
 		list, err := g.statuses(ctx, store)
 		if err != nil {

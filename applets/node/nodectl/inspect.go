@@ -42,7 +42,7 @@ func inspectCommands(call *cli.Call) []*ucli.Command {
 		}, {
 			Name: "restart", Usage: "Restart a unit, a container or a Compose service on one node after the other", ArgsUsage: "NAME",
 			Description: "sudo nodectl restart shop/web\nsudo nodectl restart haproxy.service --selector role=edge",
-			Flags:       append(slices.Concat(appverb.ChangeFlags(), nodeFlags()), ctl.CredentialsFlag(), ctl.TimeoutFlag(5*time.Minute)), Action: c.restart,
+			Flags:       append(slices.Concat(appverb.ChangeFlags(), nodeFlags()), ctl.CredentialsFlag(), ctl.TimeoutFlag(5*time.Minute)), Action: wantingOperands(1, 1, c.restart),
 		}, {
 			Name: "reboot", Usage: "Drain and reboot one node after the other, each when the last works again", ArgsUsage: "[NODE...]",
 			Description: "sudo nodectl reboot web1\nsudo nodectl reboot --selector role=web",
@@ -60,9 +60,6 @@ func inspectCommands(call *cli.Call) []*ucli.Command {
 }
 
 func (c inspectVerbs) ps(ctx *ucli.Context) error {
-	if err := ctl.WantOperands(ctx, 0, 0); err != nil {
-		return err
-	}
 	transport, nodes, err := ctl.Targets(ctx)
 	if err != nil {
 		return err

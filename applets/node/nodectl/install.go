@@ -52,10 +52,7 @@ func installCommands(c *cli.Call, applets cli.Table) []*ucli.Command {
 				&ucli.StringFlag{Name: "restore", Usage: "bring a lost cluster back from the `DESTINATION` of its backups"},
 			}, recoveryFlags()...),
 			Action: func(ctx *ucli.Context) error {
-				v := installVerb{inspectVerbs: inspectVerbs{c}, ctx: ctx, answers: bufio.NewReader(c.In)}
-				for _, a := range applets {
-					v.applets = append(v.applets, a.Name)
-				}
+				v := installVerb{inspectVerbs: inspectVerbs{c}, ctx: ctx, answers: bufio.NewReader(c.In), applets: ctl.AppletNames(applets)}
 				return v.run()
 			},
 		},

@@ -49,11 +49,9 @@ func (v installVerb) currentMembers() (members []registry.Entry, err error) {
 	if _, err := ctl.OperatorAccess(v.ctx); err != nil {
 		return nil, err
 	}
-	err = ctl.WithStore(v.ctx, func(store *clientv3.Client) (err error) {
-		call, cancel := context.WithTimeout(v.ctx.Context, time.Minute)
-		defer cancel()
+	err = ctl.CallStore(v.ctx, time.Minute, func(call context.Context, store *clientv3.Client) (err error) {
 		members, _, err = registry.List(call, store)
-		return ctl.ExplainStore(v.ctx, err)
+		return err
 	})
 	return members, err
 }

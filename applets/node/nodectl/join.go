@@ -73,7 +73,7 @@ func (c clusterVerbs) ticket(ctx *ucli.Context) error {
 	if err != nil {
 		return cli.Usagef("%w", err)
 	}
-	err = cmp.Or(ctl.WantOperands(ctx, 0, 0), ctl.Exclusive(ctx, "new", "watcher", "list", "revoke"), ctl.Exclusive(ctx, "label", "new", "list", "revoke"),
+	err = cmp.Or(ctl.Exclusive(ctx, "new", "watcher", "list", "revoke"), ctl.Exclusive(ctx, "label", "new", "list", "revoke"),
 		ctl.Exclusive(ctx, "list", "ttl", "uses", "watcher", "revoke"), ctl.Exclusive(ctx, "revoke", "ttl", "uses", "watcher", "output"))
 	switch {
 	case err != nil:

@@ -51,9 +51,9 @@ func kubernetesCommand(call *cli.Call, applets cli.Table) *ucli.Command {
 				&ucli.DurationFlag{Name: "ttl", Value: 90 * 24 * time.Hour, Usage: "the certificate expires after `DURATION`"}),
 		}, {
 			Name: "upgrade", ArgsUsage: "VERSION", Usage: "Upgrade the control plane, and then one kubelet after the other", Description: "sudo nodectl kubernetes upgrade 1.37",
-			Flags: flags(2 * time.Hour), Action: k.upgrade,
+			Flags: flags(2 * time.Hour), Action: wantingOperands(1, 1, k.upgrade),
 		}, {
-			Name: "bundle", ArgsUsage: "DIRECTORY", Usage: "Download the programs and images, for nodes without the Internet", Action: k.bundle,
+			Name: "bundle", ArgsUsage: "DIRECTORY", Usage: "Download the programs and images, for nodes without the Internet", Action: wantingOperands(1, 1, k.bundle),
 			Description: "nodectl kubernetes bundle --version 1.36 ./bundle",
 			Flags: []ucli.Flag{
 				&ucli.StringFlag{Name: "version", Usage: "add `VERSION`; 1.MINOR is its latest patch", DefaultText: fmt.Sprint("1.", kubernetes.DefaultMinor)},
@@ -67,7 +67,7 @@ func kubernetesCommand(call *cli.Call, applets cli.Table) *ucli.Command {
 				return k.operate(ctx, func(call context.Context, o kubernetes.Operator) error { return o.Renew(call) })
 			},
 		}, {
-			Name: "remove", ArgsUsage: "NODE", Usage: "Drain a node, and take it out of Kubernetes", Description: "sudo nodectl kubernetes remove node4", Action: k.remove,
+			Name: "remove", ArgsUsage: "NODE", Usage: "Drain a node, and take it out of Kubernetes", Description: "sudo nodectl kubernetes remove node4", Action: wantingOperands(1, 1, k.remove),
 			Flags: flags(30*time.Minute, &ucli.BoolFlag{Name: "force", Usage: "do not drain the node, and do not wait for one that is down"}),
 		}, {
 			Name: "disable", Usage: "Take Kubernetes off all nodes, and delete its objects", Description: "sudo nodectl kubernetes disable --delete-objects", Action: k.disable,
@@ -77,18 +77,12 @@ func kubernetesCommand(call *cli.Call, applets cli.Table) *ucli.Command {
 }
 
 func (k kubernetesVerbs) operate(ctx *ucli.Context, command func(context.Context, kubernetes.Operator) error) error {
-	return ctl.WithStore(ctx, func(store *clientv3.Client) error {
-		call, cancel := context.WithTimeout(ctx.Context, ctx.Duration("timeout"))
-		defer cancel()
+	return ctl.CallStore(ctx, ctx.Duration("timeout"), func(call context.Context, store *clientv3.Client) error {
 		say := func(line string) {
 			_, _ = fmt.Fprintln(k.Out, ctl.OneLine(line)) // a lost terminal is no reason to stop
 			_ = k.Out.Flush()
 		}
-		var applets []string
-		for _, a := range k.applets {
-			applets = append(applets, a.Name)
-		}
-		return ctl.ExplainStore(ctx, command(call, kubernetes.NewOperator(store, ctl.Author(ctx), applets, say, k.Err)))
+		return command(call, kubernetes.NewOperator(store, ctl.Author(ctx), ctl.AppletNames(k.applets), say, k.Err))
 	})
 }
 
@@ -111,16 +105,10 @@ func (k kubernetesVerbs) enable(ctx *ucli.Context) error {
 }
 
 func (k kubernetesVerbs) upgrade(ctx *ucli.Context) error {
-	if err := ctl.WantOperands(ctx, 1, 1); err != nil {
-		return err
-	}
 	return k.operate(ctx, func(call context.Context, o kubernetes.Operator) error { return o.Upgrade(call, ctx.Args().First()) })
 }
 
 func (k kubernetesVerbs) bundle(ctx *ucli.Context) error {
-	if err := ctl.WantOperands(ctx, 1, 1); err != nil {
-		return err
-	}
 	arch := cmp.Or(ctx.String("arch"), runtime.GOARCH)
 	if arch != "amd64" && arch != "arm64" {
 		return cli.Usagef("invalid --arch %.40q: use amd64 or arm64", arch)
@@ -138,9 +126,6 @@ func (k kubernetesVerbs) bundle(ctx *ucli.Context) error {
 }
 
 func (k kubernetesVerbs) remove(ctx *ucli.Context) error {
-	if err := ctl.WantOperands(ctx, 1, 1); err != nil {
-		return err
-	}
 	return k.operate(ctx, func(call context.Context, o kubernetes.Operator) error {
 		return o.Remove(call, ctx.Args().First(), ctx.Bool("force"))
 	})

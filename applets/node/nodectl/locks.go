@@ -26,12 +26,10 @@ func lockCommands(c *cli.Call) []*ucli.Command {
 }
 
 func listLocks(c *cli.Call, ctx *ucli.Context) error {
-	return ctl.WithStore(ctx, func(store *clientv3.Client) error {
-		call, cancel := context.WithTimeout(ctx.Context, 10*time.Second)
-		defer cancel()
+	return ctl.CallStore(ctx, 10*time.Second, func(call context.Context, store *clientv3.Client) error {
 		candidates, err := discovery.Candidates(call, store)
 		if err != nil {
-			return ctl.ExplainStore(ctx, err)
+			return err
 		}
 		rows := [][]string{{"LOCK", "NODE", "STATE", "ADDRESS"}}
 		for _, n := range candidates {

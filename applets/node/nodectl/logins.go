@@ -55,10 +55,7 @@ type loginsCall struct {
 }
 
 func (g groupVerbs) withLogins(least, most int, action func(loginsCall) error) ucli.ActionFunc {
-	return func(ctx *ucli.Context) error {
-		if err := ctl.WantOperands(ctx, least, most); err != nil {
-			return err
-		}
+	return wantingOperands(least, most, func(ctx *ucli.Context) error {
 		if least > 0 && (ctx.IsSet("node") || ctx.IsSet("selector")) {
 			return cli.Usagef("a key is revoked on all nodes or on none; leave out --node and --selector")
 		}
@@ -73,7 +70,7 @@ func (g groupVerbs) withLogins(least, most int, action func(loginsCall) error) u
 			}
 			return action(loginsCall{ctx, client, entries, revoked})
 		})
-	}
+	})
 }
 
 func (c loginsCall) ask(keys ...string) []apps.NodeLogins {

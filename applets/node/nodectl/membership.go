@@ -19,10 +19,10 @@ func (c clusterVerbs) membershipCommands() []*ucli.Command {
 	return []*ucli.Command{
 		{
 			Name: "promote", Usage: "Give a watcher a replica of the store, and with it the CA's key", ArgsUsage: "NODE", Description: "sudo nodectl promote web1",
-			Flags: []ucli.Flag{ctl.CredentialsFlag(), ctl.TimeoutFlag(2 * time.Minute)}, Action: c.promote,
+			Flags: []ucli.Flag{ctl.CredentialsFlag(), ctl.TimeoutFlag(2 * time.Minute)}, Action: wantingOperands(1, 1, c.promote),
 		}, {
 			Name: "demote", Usage: "Take a node's replica away, keep it a watcher, and replace the CA", ArgsUsage: "NODE", Description: "sudo nodectl demote web1",
-			Flags: []ucli.Flag{ctl.CredentialsFlag(), ctl.TimeoutFlag(time.Minute)}, Action: c.demote,
+			Flags: []ucli.Flag{ctl.CredentialsFlag(), ctl.TimeoutFlag(time.Minute)}, Action: wantingOperands(1, 1, c.demote),
 		}, {
 			Name: "settings", Usage: "Show or change the cluster's settings", Description: "nodectl settings\nsudo nodectl settings --replicas 5 --reap-after 30d",
 			Flags: []ucli.Flag{
@@ -46,9 +46,6 @@ func (c clusterVerbs) membershipCommands() []*ucli.Command {
 }
 
 func (c clusterVerbs) promote(ctx *ucli.Context) error {
-	if err := ctl.WantOperands(ctx, 1, 1); err != nil {
-		return err
-	}
 	name := ctx.Args().First()
 	return asOperator(ctx, func(call context.Context, a authority.Authority) error {
 		if err := a.Promote(call, name); err != nil {
@@ -60,9 +57,6 @@ func (c clusterVerbs) promote(ctx *ucli.Context) error {
 }
 
 func (c clusterVerbs) demote(ctx *ucli.Context) error {
-	if err := ctl.WantOperands(ctx, 1, 1); err != nil {
-		return err
-	}
 	name := ctx.Args().First()
 	hadReplica := false
 	err := asOperator(ctx, func(call context.Context, a authority.Authority) (err error) {
@@ -83,9 +77,6 @@ func (c clusterVerbs) demote(ctx *ucli.Context) error {
 }
 
 func (c clusterVerbs) settings(ctx *ucli.Context) error {
-	if err := ctl.WantOperands(ctx, 0, 0); err != nil {
-		return err
-	}
 	if ctx.IsSet("heartbeat") {
 		if err := registry.CheckHeartbeat(ctx.Duration("heartbeat")); err != nil {
 			return cli.Usagef("%w", err)

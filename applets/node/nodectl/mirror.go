@@ -33,9 +33,6 @@ func (c configVerbs) mirrorCommand() *ucli.Command {
 }
 
 func (c configVerbs) showMirror(ctx *ucli.Context) error {
-	if err := ctl.WantOperands(ctx, 0, 0); err != nil {
-		return err
-	}
 	status, mirrored := health.ReadMirror()
 	if !mirrored {
 		return errors.New("the boot disk is not mirrored; boot_device.mirror in the config of a first boot does that")

@@ -38,10 +38,7 @@ const (
 )
 
 func netbootCommand(call *cli.Call, applets cli.Table) *ucli.Command {
-	c := netbootVerbs{clusterVerbs: clusterVerbs{call}}
-	for _, a := range applets {
-		c.applets = append(c.applets, a.Name)
-	}
+	c := netbootVerbs{clusterVerbs{call}, ctl.AppletNames(applets)}
 	dir := &ucli.StringFlag{Name: "dir", DefaultText: netbootDir, Usage: "`DIR` that stores the approvals"}
 	return &ucli.Command{
 		Name: "netboot", Usage: "Install corebox on other hosts over the network",

@@ -42,18 +42,15 @@ func (c clusterVerbs) nodeCommands() []*ucli.Command {
 			Action: c.nodes,
 		}, {
 			Name: "label", Usage: "Set labels of a node; KEY- removes one", ArgsUsage: "NODE KEY=VALUE...", Description: "sudo nodectl label web1 role=web canary-",
-			Flags: []ucli.Flag{ctl.CredentialsFlag(), ctl.TimeoutFlag(20 * time.Second)}, Action: c.label,
+			Flags: []ucli.Flag{ctl.CredentialsFlag(), ctl.TimeoutFlag(20 * time.Second)}, Action: wantingOperands(2, math.MaxInt, c.label),
 		}, {
 			Name: "remove", Usage: "Remove a node from the cluster, revoke its certificates, and replace the CA if the node has its key", ArgsUsage: "NODE", Description: "sudo nodectl remove web1",
-			Flags: append(appverb.ChangeFlags(), ctl.CredentialsFlag(), ctl.TimeoutFlag(time.Minute)), Action: c.remove,
+			Flags: append(appverb.ChangeFlags(), ctl.CredentialsFlag(), ctl.TimeoutFlag(time.Minute)), Action: wantingOperands(1, 1, c.remove),
 		},
 	}, c.problemCommands()...)
 }
 
 func (c clusterVerbs) cluster(ctx *ucli.Context) error {
-	if err := ctl.WantOperands(ctx, 0, 0); err != nil {
-		return err
-	}
 	root := local.FindRoot()
 	report := root.Report()
 	s, err := root.State()
@@ -151,9 +148,6 @@ func renderNodes(ctx *ucli.Context, nodes []overview.Node, problems []overview.P
 }
 
 func (c clusterVerbs) nodes(ctx *ucli.Context) error {
-	if err := ctl.WantOperands(ctx, 0, 0); err != nil {
-		return err
-	}
 	return ctl.WithStore(ctx, func(store *clientv3.Client) error {
 		var nodesChanged, liveChanged clientv3.WatchChan
 		for last := ""; ; {
@@ -197,9 +191,6 @@ func (c clusterVerbs) nodes(ctx *ucli.Context) error {
 }
 
 func (c clusterVerbs) label(ctx *ucli.Context) error {
-	if err := ctl.WantOperands(ctx, 2, math.MaxInt); err != nil {
-		return err
-	}
 	var pairs, unset []string
 	for _, arg := range ctx.Args().Tail() {
 		if key, ok := strings.CutSuffix(arg, "-"); ok && !strings.Contains(arg, "=") {
@@ -229,9 +220,6 @@ func (c clusterVerbs) label(ctx *ucli.Context) error {
 }
 
 func (c clusterVerbs) remove(ctx *ucli.Context) error {
-	if err := ctl.WantOperands(ctx, 1, 1); err != nil {
-		return err
-	}
 	name := ctx.Args().First()
 	i := apps.Intent{Verb: apps.RemoveNode, Node: name, DryRun: ctx.Bool("dry-run"), Yes: ctx.Bool("yes")}
 	hadKey := false

@@ -25,10 +25,7 @@ import (
 )
 
 func provisionCommands(call *cli.Call, applets cli.Table) []*ucli.Command {
-	c := configVerbs{Call: call}
-	for _, a := range applets {
-		c.applets = append(c.applets, a.Name)
-	}
+	c := configVerbs{call, ctl.AppletNames(applets)}
 	return []*ucli.Command{
 		c.command(),
 		{
@@ -87,17 +84,14 @@ func (c configVerbs) nodeCommands(files, output ucli.Flag) []*ucli.Command {
 
 // onNode wraps a verb that takes at most so many operands and needs root on a node.
 func (c configVerbs) onNode(most int, action func(*ucli.Context, *provision.Node) error) ucli.ActionFunc {
-	return func(ctx *ucli.Context) error {
-		if err := operands(ctx, most); err != nil {
-			return err
-		}
+	return wantingOperands(0, most, func(ctx *ucli.Context) error {
 		n, err := provision.Local(c.Err)
 		if err != nil {
 			return err
 		}
 		signal.Ignore(syscall.SIGHUP, syscall.SIGPIPE) // a config may cut off its own session
 		return action(ctx, n)
-	}
+	})
 }
 
 // diskLinks prints, for udev, the names that the cloud documents for a block device.

@@ -18,9 +18,6 @@ func (c inspectVerbs) say(line string) {
 }
 
 func (c inspectVerbs) restart(ctx *ucli.Context) error {
-	if err := ctl.WantOperands(ctx, 1, 1); err != nil {
-		return err
-	}
 	name := ctx.Args().First()
 	if name == "" || strings.ContainsAny(name, "*?[") {
 		return cli.Usagef("invalid name %q: name one unit, container or service", name)

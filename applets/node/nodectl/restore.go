@@ -86,9 +86,6 @@ func (c clusterVerbs) restore(ctx *ucli.Context) error {
 }
 
 func (c clusterVerbs) recover(ctx *ucli.Context) error {
-	if err := ctl.WantOperands(ctx, 0, 0); err != nil {
-		return err
-	}
 	if _, err := local.FindRoot().State(); err != nil {
 		return err
 	}

@@ -71,9 +71,6 @@ type secretRow struct {
 }
 
 func (c secretVerbs) list(ctx *ucli.Context) error {
-	if err := ctl.WantOperands(ctx, 0, 0); err != nil {
-		return err
-	}
 	return asOperator(ctx, func(call context.Context, a authority.Authority) error {
 		specs, err := a.Secrets(call)
 		if err != nil {

@@ -23,6 +23,7 @@ import (
 	"github.com/corebox-os/corebox/pkg/app/client/catalog"
 	"github.com/corebox-os/corebox/pkg/app/rollout"
 	"github.com/corebox-os/corebox/pkg/base/cli"
+	"github.com/corebox-os/corebox/pkg/base/clock"
 	"github.com/corebox-os/corebox/pkg/cluster/authority"
 	"github.com/corebox-os/corebox/pkg/cluster/registry"
 	"github.com/corebox-os/corebox/pkg/model/project"
@@ -230,10 +231,7 @@ func followDelivery(ctx context.Context, a authority.Authority, spec authority.S
 				patience = min(patience, 3*time.Second)
 			}
 		}
-		select {
-		case <-ctx.Done():
-		case <-time.After(delay):
-		}
+		clock.Sleep(ctx, delay)
 	}
 	return nodes
 }

@@ -196,9 +196,6 @@ func selectedReplica(r rollout.Revision, nodes []registry.Entry) string {
 }
 
 func (c clusterVerbs) rotate(ctx *ucli.Context) error {
-	if err := ctl.WantOperands(ctx, 0, 0); err != nil {
-		return err
-	}
 	leaked := ctx.Bool("retire")
 	return asOperator(ctx, func(call context.Context, a authority.Authority) (err error) {
 		var lockedOut []string
@@ -224,9 +221,6 @@ func (c clusterVerbs) rotate(ctx *ucli.Context) error {
 }
 
 func (c clusterVerbs) retire(ctx *ucli.Context) error {
-	if err := ctl.WantOperands(ctx, 0, 0); err != nil {
-		return err
-	}
 	if name := ctl.SelectedCluster(ctx).Name; name != "" { // another host may have rotated the CA
 		renewTimer(c.Call, ctx, name)
 	}

@@ -24,14 +24,11 @@ func (c clusterVerbs) unlockCommands() []*ucli.Command {
 			&ucli.StringFlag{Name: "fingerprint", Usage: "approve only the state with the `FINGERPRINT` that the node's console shows; required for more than a firmware update"},
 			ctl.FormatFlag(), ctl.CredentialsFlag(), ctl.TimeoutFlag(20 * time.Second),
 		},
-		Action: c.unlock,
+		Action: wantingOperands(0, 1, c.unlock),
 	}}
 }
 
 func (c clusterVerbs) unlock(ctx *ucli.Context) error {
-	if err := ctl.WantOperands(ctx, 0, 1); err != nil {
-		return err
-	}
 	if !ctx.Args().Present() && ctx.IsSet("fingerprint") {
 		return cli.Usagef("--fingerprint needs a node")
 	}

@@ -7,6 +7,7 @@ import (
 
 	"github.com/corebox-os/corebox/pkg/app/client/nodeapi"
 	"github.com/corebox-os/corebox/pkg/app/store/judge"
+	"github.com/corebox-os/corebox/pkg/base/clock"
 	"github.com/corebox-os/corebox/pkg/model/project"
 )
 
@@ -48,10 +49,7 @@ func (r *Reader) Follow(ctx context.Context, name string, replacesData bool, say
 		}
 	}
 	for look(ctx, true); ctx.Err() == nil; look(ctx, false) {
-		select {
-		case <-ctx.Done():
-		case <-time.After(max(time.Second, time.Duration(services)*pausePerService)):
-		}
+		clock.Sleep(ctx, max(time.Second, time.Duration(services)*pausePerService))
 	}
 	last, cancel := context.WithTimeout(context.WithoutCancel(ctx), storeTimeout)
 	defer cancel()
