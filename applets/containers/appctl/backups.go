@@ -169,10 +169,10 @@ func (a *verbs) showBackups(ctx *ucli.Context, b apps.Backups) error {
 	} else if err := ctl.PrintRows(a.Out, ctx, b, rows); err != nil {
 		return err
 	}
-	if err := a.showRepositories(ctx, b); err != nil {
+	if err := showApart(a, ctx, b.Repositories, "REPOSITORY OF", "SERVICES", "SIZE", "GROWTH"); err != nil {
 		return err
 	}
-	if err := a.showImages(ctx, b); err != nil {
+	if err := showApart(a, ctx, b.Images, "IMAGE", "APPLICATION", "SIZE", "BACKUP"); err != nil {
 		return err
 	}
 	for _, line := range b.Summary() {
@@ -181,30 +181,18 @@ func (a *verbs) showBackups(ctx *ucli.Context, b apps.Backups) error {
 	return nil
 }
 
-func (a *verbs) showRepositories(ctx *ucli.Context, b apps.Backups) error {
-	if len(b.Repositories) == 0 {
+// showApart prints a table between empty lines, unless it has no rows.
+func showApart[T interface{ Row() []string }](a *verbs, ctx *ucli.Context, all []T, headings ...string) error {
+	if len(all) == 0 {
 		return nil
 	}
-	rows := [][]string{{"REPOSITORY OF", "SERVICES", "SIZE", "GROWTH"}}
-	for _, r := range b.Repositories {
-		rows = append(rows, r.Row())
+	rows := [][]string{headings}
+	for _, one := range all {
+		rows = append(rows, one.Row())
 	}
 	a.Sayf("")
 	defer a.Sayf("")
-	return ctl.PrintRows(a.Out, ctx, b, rows)
-}
-
-func (a *verbs) showImages(ctx *ucli.Context, b apps.Backups) error {
-	if len(b.Images) == 0 {
-		return nil
-	}
-	rows := [][]string{{"IMAGE", "APPLICATION", "SIZE", "BACKUP"}}
-	for _, i := range b.Images {
-		rows = append(rows, i.Row())
-	}
-	a.Sayf("")
-	defer a.Sayf("")
-	return ctl.PrintRows(a.Out, ctx, b, rows)
+	return ctl.PrintRows(a.Out, ctx, all, rows)
 }
 
 // setBackups also takes the first backup of each application, so that the owner sees now what would fail later.

@@ -3,7 +3,6 @@ package appverb
 import (
 	"cmp"
 	"encoding/json"
-	"strconv"
 	"strings"
 
 	ucli "github.com/urfave/cli/v2"
@@ -11,6 +10,7 @@ import (
 	"github.com/corebox-os/corebox/applets/internal/ctl"
 	"github.com/corebox-os/corebox/pkg/app/client/apps"
 	"github.com/corebox-os/corebox/pkg/app/client/plan"
+	"github.com/corebox-os/corebox/pkg/base/series"
 	"github.com/corebox-os/corebox/pkg/node/change"
 )
 
@@ -34,12 +34,7 @@ func (c *Command) printPlan(ctx *ucli.Context, planned *apps.Change) error {
 		if len(part.nodes) == 0 {
 			continue
 		}
-		const most = 16
-		names := strings.Join(part.nodes[:min(most, len(part.nodes))], " ")
-		if len(part.nodes) > most {
-			names += " and " + strconv.Itoa(len(part.nodes)-most) + " more"
-		}
-		c.Sayf("nodes that %s: %s", part.verb, names)
+		c.Sayf("nodes that %s: %s", part.verb, series.Brief(part.nodes, 16, " "))
 		if err := ctl.PrintChanges(c.Call, ctx, part.changes, true); err != nil {
 			return err
 		}

@@ -54,10 +54,6 @@ func FormatFlag() ucli.Flag {
 func WithOperands(ctx *ucli.Context, operands ...string) *ucli.Context {
 	set := flag.NewFlagSet(ctx.Command.Name, flag.ContinueOnError)
 	_ = set.Parse(append([]string{"--"}, operands...)) // there is no option to refuse
-	return innerContext(ctx, set)
-}
-
-func innerContext(ctx *ucli.Context, set *flag.FlagSet) *ucli.Context {
 	inner := ucli.NewContext(ctx.App, set, ctx)
 	inner.Command = ctx.Command
 	return inner

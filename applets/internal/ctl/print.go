@@ -9,6 +9,8 @@ import (
 	"unicode"
 
 	ucli "github.com/urfave/cli/v2"
+
+	"github.com/corebox-os/corebox/pkg/base/series"
 )
 
 // PrintRows prints value as JSON, or else rows as a table.
@@ -41,9 +43,5 @@ func OneLine(text string) string {
 
 // SomeNames keeps a message about many nodes to one line.
 func SomeNames(names []string) string {
-	const shown = 10
-	if len(names) > shown {
-		return fmt.Sprintf("%s and %d more", strings.Join(names[:shown], ", "), len(names)-shown)
-	}
-	return strings.Join(names, ", ")
+	return series.Brief(names, 10, ", ")
 }

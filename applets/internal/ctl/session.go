@@ -2,6 +2,7 @@ package ctl
 
 import (
 	"context"
+	"crypto/x509"
 	"errors"
 	"fmt"
 	"io"
@@ -159,23 +160,10 @@ func ConnectSession(ctx *ucli.Context, words apps.Words, name, service string, r
 
 // sessionAccess spares other roles a refusal from every node. It is the nodes that decide.
 func sessionAccess(ctx *ucli.Context, name string) (local.Access, error) {
-	access, err := FindAccess(ctx)
-	if err != nil {
-		return access, err
-	}
 	denied := fmt.Errorf("permission denied: this needs the role operator, or credentials from 'nodectl credentials NAME --group %s --exec'", name)
-	if access.Cert == "" {
-		return access, denied
-	}
-	pair, err := access.Certificate()
-	if err != nil {
-		return access, err
-	}
-	isGranted := pki.HasRole(pair.Leaf, layout.Exec) && slices.Contains(pair.Leaf.Subject.OrganizationalUnit, name)
-	if !isGranted && !pki.HasRole(pair.Leaf, layout.Operator) {
-		return access, denied
-	}
-	return access, nil
+	return accessIf(ctx, denied, func(leaf *x509.Certificate) bool {
+		return pki.HasRole(leaf, layout.Exec) && slices.Contains(leaf.Subject.OrganizationalUnit, name)
+	})
 }
 
 // sessionNodes needs no quorum. A node that is down may still run a database that has moved, so it must be named.

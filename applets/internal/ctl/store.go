@@ -2,6 +2,7 @@ package ctl
 
 import (
 	"context"
+	"crypto/x509"
 	"errors"
 	"fmt"
 	"strings"
@@ -88,6 +89,11 @@ func OperatorAccess(ctx *ucli.Context) (local.Access, error) { return accessAs(c
 // accessAs is OperatorAccess for a request that some other roles may make too.
 func accessAs(ctx *ucli.Context, others ...layout.Role) (local.Access, error) {
 	denied := errors.New("permission denied: this needs the role operator; use sudo on a node with a replica, or --credentials")
+	return accessIf(ctx, denied, func(leaf *x509.Certificate) bool { return pki.HasRole(leaf, others...) })
+}
+
+// accessIf returns the access of an operator or of a holder who is granted it, and otherwise denied.
+func accessIf(ctx *ucli.Context, denied error, isGranted func(*x509.Certificate) bool) (local.Access, error) {
 	access, err := FindAccess(ctx)
 	if err != nil {
 		return access, err
@@ -99,7 +105,7 @@ func accessAs(ctx *ucli.Context, others ...layout.Role) (local.Access, error) {
 	if err != nil {
 		return access, err
 	}
-	if !pki.HasRole(pair.Leaf, layout.Operator) && !pki.HasRole(pair.Leaf, others...) {
+	if !pki.HasRole(pair.Leaf, layout.Operator) && !isGranted(pair.Leaf) {
 		return access, denied
 	}
 	return access, nil

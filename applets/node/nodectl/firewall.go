@@ -15,6 +15,7 @@ import (
 
 	"github.com/corebox-os/corebox/applets/internal/ctl"
 	"github.com/corebox-os/corebox/pkg/base/cli"
+	"github.com/corebox-os/corebox/pkg/base/series"
 	"github.com/corebox-os/corebox/pkg/cluster/local"
 	"github.com/corebox-os/corebox/pkg/node/provision"
 )
@@ -157,12 +158,8 @@ func ruleNote(r provision.FirewallRule, clusterPorts []uint16, tunnelPort uint16
 }
 
 func shortList(items []string) string {
-	const most = 5
-	switch {
-	case len(items) == 0:
+	if len(items) == 0 {
 		return "none"
-	case len(items) > most:
-		return fmt.Sprintf("%s and %d more", strings.Join(items[:most], ", "), len(items)-most)
 	}
-	return strings.Join(items, ", ")
+	return series.Brief(items, 5, ", ")
 }

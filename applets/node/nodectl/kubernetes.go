@@ -21,12 +21,12 @@ import (
 
 // kubernetesVerbs are the verbs of `nodectl kubernetes`.
 type kubernetesVerbs struct {
-	*cli.Call
+	inspectVerbs
 	applets cli.Table
 }
 
 func kubernetesCommand(call *cli.Call, applets cli.Table) *ucli.Command {
-	k := kubernetesVerbs{call, applets}
+	k := kubernetesVerbs{inspectVerbs{call}, applets}
 	flags := func(timeout time.Duration, own ...ucli.Flag) []ucli.Flag {
 		return append(own, ctl.TimeoutFlag(timeout), ctl.CredentialsFlag())
 	}
@@ -78,11 +78,7 @@ func kubernetesCommand(call *cli.Call, applets cli.Table) *ucli.Command {
 
 func (k kubernetesVerbs) operate(ctx *ucli.Context, command func(context.Context, kubernetes.Operator) error) error {
 	return ctl.CallStore(ctx, ctx.Duration("timeout"), func(call context.Context, store *clientv3.Client) error {
-		say := func(line string) {
-			_, _ = fmt.Fprintln(k.Out, ctl.OneLine(line)) // a lost terminal is no reason to stop
-			_ = k.Out.Flush()
-		}
-		return command(call, kubernetes.NewOperator(store, ctl.Author(ctx), ctl.AppletNames(k.applets), say, k.Err))
+		return command(call, kubernetes.NewOperator(store, ctl.Author(ctx), ctl.AppletNames(k.applets), k.say, k.Err))
 	})
 }
 

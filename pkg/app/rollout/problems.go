@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/corebox-os/corebox/pkg/base/series"
 	"github.com/corebox-os/corebox/pkg/model/codec"
 	"github.com/corebox-os/corebox/pkg/model/project"
 )
@@ -85,9 +86,5 @@ func (s Status) afterLoss() string {
 
 // Some lists the first few names.
 func Some(names []string) string {
-	const shown = 5
-	if len(names) > shown {
-		return fmt.Sprintf("%s and %d more", strings.Join(names[:shown], " "), len(names)-shown)
-	}
-	return strings.Join(names, " ")
+	return series.Brief(names, 5, " ")
 }

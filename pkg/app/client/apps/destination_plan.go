@@ -12,17 +12,9 @@ import (
 	"github.com/corebox-os/corebox/pkg/app/client/catalog"
 	"github.com/corebox-os/corebox/pkg/app/client/plan"
 	"github.com/corebox-os/corebox/pkg/app/rollout"
-	"github.com/corebox-os/corebox/pkg/cluster/registry"
 )
 
 // This file gives package plan what a SavedCluster has.
-
-// A RecoveryTarget is the node that gets the groups. It need not be installed yet.
-type RecoveryTarget struct {
-	Name         string
-	Architecture string // as Go calls it; empty if it is not known
-	Labels       registry.Labels
-}
 
 // RecoveryOptions are the operator's choices for a recovery.
 type RecoveryOptions struct {
@@ -37,11 +29,6 @@ type RecoveryOptions struct {
 	HasFounded bool
 }
 
-// Plan needs no cluster. It fails only for options that name nothing, or for a saved cluster that is damaged.
-func (r *SavedCluster) Plan(target RecoveryTarget, o RecoveryOptions) (plan.Recovery, error) {
-	return r.plan(plan.Successor{Name: target.Name, Architecture: target.Architecture, Labels: target.Labels}, o)
-}
-
 // descent returns the ancestors of the cluster that is recovered now. It replaces the saved cluster after all that is listed,
 // because the lost server's clock may have been ahead of this one.
 func (r *SavedCluster) descent(now time.Time) []savedcluster.Ancestor {
@@ -54,7 +41,8 @@ func (r *SavedCluster) descent(now time.Time) []savedcluster.Ancestor {
 	return r.Cluster.Descent(end.Add(time.Second)) // Descent rounds down
 }
 
-func (r *SavedCluster) plan(to plan.Successor, o RecoveryOptions) (plan.Recovery, error) {
+// Plan needs no cluster. It fails only for options that name nothing, or for a saved cluster that is damaged.
+func (r *SavedCluster) Plan(to plan.Successor, o RecoveryOptions) (plan.Recovery, error) {
 	c := r.Cluster
 	lost := plan.LostCluster{
 		ID: c.ID, Backups: r.Setting.Public(), HasKubernetes: c.HasKubernetes, Gaps: c.Gaps, Clash: catalog.Clash,

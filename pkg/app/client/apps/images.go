@@ -6,14 +6,12 @@ import (
 	"maps"
 	"slices"
 	"strings"
-	"time"
 
 	"golang.org/x/sync/errgroup"
 
 	"github.com/corebox-os/corebox/pkg/app/backup/savedcluster"
 	"github.com/corebox-os/corebox/pkg/app/store/blobstore"
 	"github.com/corebox-os/corebox/pkg/app/store/records"
-	"github.com/corebox-os/corebox/pkg/base/clock"
 	"github.com/corebox-os/corebox/pkg/base/size"
 	"github.com/corebox-os/corebox/pkg/model/project"
 )
@@ -120,27 +118,11 @@ func (s SavedImages) lines() (lines []string) {
 
 // AwaitImages comes after AwaitSave, and returns when the replicas have added the images, or have failed to.
 func (c *Client) AwaitImages(ctx context.Context) error {
-	const poll, patience = 200 * time.Millisecond, 25 // polls
-	for polls := 0; ; polls++ {
-		s, err := records.ReadSaving(ctx, c.Store)
-		if err != nil {
-			return err
-		}
-		if !slices.ContainsFunc(s.Savers(c.groups().Cache), func(node string) bool { return s.Records[node].AwaitsImages() }) {
-			return c.reportImages(s)
-		}
-		if polls == patience {
-			c.Say("uploading the images; the replicas go on if you interrupt this")
-		}
-		if polls%patience == patience-1 { // a replica may have gone down
-			if err := c.groups().Refresh(ctx); err != nil {
-				return err
-			}
-		}
-		if !clock.Sleep(ctx, poll) {
-			return ctx.Err()
-		}
+	s, err := c.awaitSavers(ctx, "uploading the images", func(s records.Saving, node string) bool { return s.Records[node].AwaitsImages() })
+	if err != nil {
+		return err
 	}
+	return c.reportImages(s)
 }
 
 func (c *Client) reportImages(s records.Saving) error {

@@ -23,7 +23,7 @@ import (
 func PlanRestore(from *SavedCluster, o RecoveryOptions, answering []string, withoutDisks ...string) (p *Procedure, err error) {
 	p = &Procedure{from: from, options: o, answering: answering, withoutDisks: withoutDisks}
 	f := p.restoreFacts()
-	f.Recovery, err = from.Plan(RecoveryTarget{Name: o.Node, Architecture: o.Architecture}, o)
+	f.Recovery, err = from.Plan(plan.Successor{Name: o.Node, Architecture: o.Architecture}, o)
 	f.Debts, f.OwnDebts = p.debts(f)
 	p.Recovery, p.Plan = f.Recovery, succession.MakeRestore(f)
 	return p, err
@@ -113,7 +113,7 @@ func (p *Procedure) planRestore(ctx context.Context) (err error) {
 			to.Back[name] = !groups.InEffect(name).For(to.Labels).IsZero()
 		}
 	}
-	f.Recovery, err = p.from.plan(to, p.options)
+	f.Recovery, err = p.from.Plan(to, p.options)
 	if err != nil {
 		return err
 	}

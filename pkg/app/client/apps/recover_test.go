@@ -388,7 +388,7 @@ func TestARecoveryRestoresTheSecretsAlthoughTheOwnerHasGoneAhead(t *testing.T) {
 func TestARecoveryNamesWhatTheSavedClusterLacks(t *testing.T) {
 	lost := lostShop(t)
 	lost.put(layout.SecretValues+"other", []byte("{"))
-	p, err := lost.save().Plan(RecoveryTarget{Name: "n2"}, RecoveryOptions{})
+	p, err := lost.save().Plan(plan.Successor{Name: "n2"}, RecoveryOptions{})
 	require.NoError(t, err)
 	require.Contains(t, strings.Join(p.Notes(), "\n"), "it lacks the secret other")
 }
@@ -401,7 +401,7 @@ func TestAnEarlierStateGetsNoDataThatItsServerHasSavedAfterItsReplacement(t *tes
 	next := savedcluster.Cluster{ID: "next", Replaces: from.Cluster.Descent(time.Now().Add(time.Minute))}
 	from.others = []transfer.Snapshot{{Tags: next.Tags(transfer.ByOperator)}}
 	planned := func() *plan.GroupRecovery {
-		p, err := from.Plan(RecoveryTarget{Name: "n2"}, RecoveryOptions{})
+		p, err := from.Plan(plan.Successor{Name: "n2"}, RecoveryOptions{})
 		require.NoError(t, err)
 		return p.Find("shop")
 	}

@@ -85,24 +85,35 @@ func savesOf(s records.Saving, m *records.Cache) (all []ClusterSave, notice stri
 // AwaitSave returns when the replicas have saved the cluster with the present setting, or have failed to.
 // isSaved is false without an error if none of them can.
 func (c *Client) AwaitSave(ctx context.Context) (isSaved bool, err error) {
+	isBusy := func(s records.Saving, node string) bool { return s.Records[node].Setting != s.Revision }
+	s, err := c.awaitSavers(ctx, "saving the cluster itself, with its built images", isBusy)
+	if err != nil {
+		return false, err
+	}
+	return c.reportSaves(s)
+}
+
+// awaitSavers waits until none of the replicas that save the cluster is busy. If that takes long, it names their activity.
+func (c *Client) awaitSavers(ctx context.Context, activity string, isBusy func(s records.Saving, node string) bool) (records.Saving, error) {
 	const poll, patience = 200 * time.Millisecond, 25 // polls
 	for polls := 0; ; polls++ {
 		s, err := records.ReadSaving(ctx, c.Store)
 		if err != nil {
-			return false, err
+			return s, err
 		}
-		isBusy := func(node string) bool { return s.Records[node].Setting != s.Revision }
-		if !slices.ContainsFunc(s.Savers(c.groups().Cache), isBusy) {
-			return c.reportSaves(s)
+		if !slices.ContainsFunc(s.Savers(c.groups().Cache), func(node string) bool { return isBusy(s, node) }) {
+			return s, nil
 		}
 		if polls == patience {
-			c.Say("saving the cluster itself, with its built images; the replicas go on if you interrupt this")
+			c.Say(activity + "; the replicas go on if you interrupt this")
 		}
 		if polls%patience == patience-1 { // a replica may have gone down
-			err = c.groups().Refresh(ctx)
+			if err := c.groups().Refresh(ctx); err != nil {
+				return s, err
+			}
 		}
-		if err != nil || !clock.Sleep(ctx, poll) {
-			return false, errors.Join(err, ctx.Err())
+		if !clock.Sleep(ctx, poll) {
+			return s, ctx.Err()
 		}
 	}
 }

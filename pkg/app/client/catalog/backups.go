@@ -10,7 +10,6 @@ import (
 	clientv3 "go.etcd.io/etcd/client/v3"
 
 	"github.com/corebox-os/corebox/pkg/app/backup/savedcluster"
-	"github.com/corebox-os/corebox/pkg/app/store/keys"
 	"github.com/corebox-os/corebox/pkg/model/layout"
 	"github.com/corebox-os/corebox/pkg/model/project"
 )
@@ -59,12 +58,8 @@ func (w Writer) SetBackups(ctx context.Context, c *Catalog, setting *project.Clu
 		whole, _ := json.Marshal(setting)           // likewise
 		ops = []clientv3.Op{clientv3.OpPut(layout.Backups, string(public)), clientv3.OpPut(layout.BackupsAccess, string(whole))}
 	}
-	reply, err := keys.Commit(ctx, w.Store, []clientv3.Cmp{c.Unchanged(layout.Backups)}, ops...)
-	if err != nil {
-		return fmt.Errorf("cannot store the setting for backups: %w", err)
-	}
-	if !reply.Succeeded {
-		return ErrStale
+	if err := w.commit(ctx, "store the setting for backups", []clientv3.Cmp{c.Unchanged(layout.Backups)}, ops...); err != nil {
+		return err
 	}
 	return c.Refresh(ctx)
 }

@@ -41,8 +41,7 @@ func (c *Catalog) earlierBuilds(ctx context.Context, group string) map[string]st
 func (c *Catalog) sourceFor(ctx context.Context, group string, next project.Manifest, loaded project.Loaded) string {
 	r := c.InEffect(group)
 	now, err := c.Manifest(ctx, group, r)
-	hasSameDefinition := func(a, b project.Entry) bool { return a.DefinitionID == b.DefinitionID }
-	if err != nil || now.Source == next.Source || !slices.EqualFunc(now.Services, next.Services, hasSameDefinition) {
+	if err != nil || now.Source == next.Source || !HaveSameDefinitions(now, next) {
 		return next.Source
 	}
 	wanted := Draft{Revision: r}

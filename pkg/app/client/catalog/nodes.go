@@ -102,11 +102,7 @@ func (c *Catalog) KeepNode(ctx context.Context, d Draft) (Draft, error) {
 	if err != nil {
 		return d, err
 	}
-	var names []string
-	for _, s := range p.Services {
-		names = append(names, s.Name)
-	}
-	err = c.repin(&p, names, node)
+	err = c.repin(&p, project.NamesOf(p.Services), node)
 	p.Draft.Digest = records.Digest(p.Draft.Text)
 	return p.Draft, err
 }

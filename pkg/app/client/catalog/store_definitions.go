@@ -48,12 +48,8 @@ func (w Writer) storeDefinitions(ctx context.Context, c *Catalog, d Draft) (rest
 		return first, nil
 	}
 	for _, b := range batches {
-		reply, err := keys.Commit(ctx, w.Store, hasSalt, b.writes...)
-		if err != nil {
-			return rest, fmt.Errorf("cannot store group %s: %w", d.Group, err)
-		}
-		if !reply.Succeeded {
-			return rest, ErrStale
+		if err := w.commit(ctx, "store group "+d.Group, hasSalt, b.writes...); err != nil {
+			return rest, err
 		}
 	}
 	return rest, nil

@@ -67,14 +67,7 @@ func (w Writer) Pause(ctx context.Context, c *Catalog, group string) error {
 		return err
 	}
 	put := clientv3.OpPut(keys.Pauses+group, records.Encode(rollout.Pause{Digest: r.Target.Digest}))
-	reply, err := keys.Commit(ctx, w.Store, []clientv3.Cmp{c.Unchanged(keys.Specs + group)}, put)
-	if err != nil {
-		return fmt.Errorf("cannot pause %s: %w", group, err)
-	}
-	if !reply.Succeeded {
-		return ErrStale
-	}
-	return nil
+	return w.commit(ctx, "pause "+group, []clientv3.Cmp{c.Unchanged(keys.Specs + group)}, put)
 }
 
 // Resume undoes Pause.
@@ -89,8 +82,5 @@ func (w Writer) Resume(ctx context.Context, c *Catalog, group string) error {
 	if !status.OnPause {
 		return fmt.Errorf("%s is not paused: %s", group, status.Summary())
 	}
-	if _, err := keys.Commit(ctx, w.Store, nil, clientv3.OpDelete(keys.Pauses+group)); err != nil {
-		return fmt.Errorf("cannot resume %s: %w", group, err)
-	}
-	return nil
+	return w.commit(ctx, "resume "+group, nil, clientv3.OpDelete(keys.Pauses+group))
 }

@@ -1,8 +1,12 @@
 package catalog
 
 import (
+	"context"
+	"fmt"
+
 	clientv3 "go.etcd.io/etcd/client/v3"
 
+	"github.com/corebox-os/corebox/pkg/app/store/keys"
 	"github.com/corebox-os/corebox/pkg/cluster/local"
 )
 
@@ -16,4 +20,16 @@ type Writer struct {
 // NewWriter returns the Writer for a client with these credentials. A deployer writes through a replica's gateway.
 func NewWriter(store *clientv3.Client, access local.Access) Writer {
 	return Writer{Store: storeFor(store, access), Access: access}
+}
+
+// commit returns ErrStale if a condition does not hold. Its other errors complete "cannot ...".
+func (w Writer) commit(ctx context.Context, action string, conditions []clientv3.Cmp, ops ...clientv3.Op) error {
+	reply, err := keys.Commit(ctx, w.Store, conditions, ops...)
+	if err != nil {
+		return fmt.Errorf("cannot %s: %w", action, err)
+	}
+	if !reply.Succeeded {
+		return ErrStale
+	}
+	return nil
 }

@@ -91,11 +91,7 @@ func (r *restoration) readBoth(ctx context.Context) (err error) {
 	if err := r.choice().CheckOrigin(); err != nil {
 		return err
 	}
-	if r.file.Text == nil {
-		r.project, err = r.Catalog.Current(ctx, r.group)
-	} else {
-		r.project, err = r.Catalog.ProjectOf(ctx, r.file)
-	}
+	r.project, err = r.projectOrCurrent(ctx, r.file)
 	if err != nil {
 		return err
 	}

@@ -7,6 +7,7 @@ import (
 
 	clientv3 "go.etcd.io/etcd/client/v3"
 
+	"github.com/corebox-os/corebox/pkg/base/clock"
 	"github.com/corebox-os/corebox/pkg/cluster/registry"
 	"github.com/corebox-os/corebox/pkg/model/finding"
 	"github.com/corebox-os/corebox/pkg/node/tunnel"
@@ -18,13 +19,9 @@ func AwaitTunnel(ctx context.Context, store *clientv3.Client, name string, warn 
 	ctx, cancel := context.WithTimeout(ctx, 3*tunnel.Patience) // noded gives its verdict after Patience and three heartbeats
 	defer cancel()
 	arrival, err := readArrival(ctx, store, name)
-	for !arrival.IsFinal && ctx.Err() == nil {
-		select {
-		case <-ctx.Done():
-		case <-time.After(200 * time.Millisecond):
-			if next, failure := readArrival(ctx, store, name); failure == nil {
-				arrival, err = next, nil
-			}
+	for !arrival.IsFinal && clock.Sleep(ctx, 200*time.Millisecond) {
+		if next, failure := readArrival(ctx, store, name); failure == nil {
+			arrival, err = next, nil
 		}
 	}
 	if err != nil {

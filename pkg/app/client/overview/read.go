@@ -2,9 +2,7 @@ package overview
 
 import (
 	"context"
-	"encoding/json"
 	"fmt"
-	"strings"
 	"time"
 
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
@@ -97,10 +95,7 @@ func readAll[T registry.DrainOrder | time.Time | authority.Credential | map[stri
 	}
 	values := map[string]T{}
 	for _, kv := range reply.Kvs {
-		var value T
-		if json.Unmarshal(kv.Value, &value) == nil {
-			values[strings.TrimPrefix(string(kv.Key), prefix)] = value
-		}
+		records.Decode(values, prefix, string(kv.Key), kv.Value)
 	}
 	return values, nil
 }

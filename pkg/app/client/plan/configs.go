@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/corebox-os/corebox/pkg/base/series"
 	nodechange "github.com/corebox-os/corebox/pkg/node/change"
 	nodeplan "github.com/corebox-os/corebox/pkg/node/plan"
 )
@@ -37,11 +38,7 @@ func (s *NodeSentences) Lines() (lines []string) {
 	const shown = 5
 	for _, sentence := range s.order {
 		nodes := slices.Sorted(slices.Values(s.nodes[sentence]))
-		names := strings.Join(nodes[:min(len(nodes), shown)], ", ")
-		if len(nodes) > shown {
-			names += fmt.Sprintf(" and %d more", len(nodes)-shown)
-		}
-		lines = append(lines, names+": "+sentence)
+		lines = append(lines, series.Brief(nodes, shown, ", ")+": "+sentence)
 	}
 	return lines
 }

@@ -1,10 +1,11 @@
 package plan
 
 import (
-	"fmt"
 	"path"
 	"slices"
 	"strings"
+
+	"github.com/corebox-os/corebox/pkg/base/series"
 )
 
 // This file describes a revision that is stored already.
@@ -53,12 +54,7 @@ func (c ServiceChange) Text() string {
 	case len(others) == 0 || slices.Contains(others, "added"):
 		phrases = []string{path.Base(c.Image)}
 	}
-	phrases = append(phrases, others[:min(len(others), shown)]...)
-	text := c.Service + ": " + strings.Join(phrases, ", ")
-	if len(others) > shown {
-		text += fmt.Sprintf(" and %d more", len(others)-shown)
-	}
-	return text
+	return c.Service + ": " + series.Brief(append(phrases, others...), len(phrases)+shown, ", ")
 }
 
 // describeMove takes two results of DescribeImage, and shows the parts that differ.

@@ -1,11 +1,11 @@
 package plan
 
 import (
-	"fmt"
 	"maps"
 	"slices"
 	"strings"
 
+	"github.com/corebox-os/corebox/pkg/base/series"
 	"github.com/corebox-os/corebox/pkg/model/project"
 )
 
@@ -45,9 +45,5 @@ func describeFile(name string) string {
 
 // listSome cuts a long list, because a umask makes thousands of files alike.
 func listSome(names []string) string {
-	const shown = 20
-	if len(names) <= shown {
-		return strings.Join(names, ", ")
-	}
-	return fmt.Sprintf("%s and %d more", strings.Join(names[:shown], ", "), len(names)-shown)
+	return series.Brief(names, 20, ", ")
 }

@@ -13,6 +13,7 @@ import (
 
 	"github.com/corebox-os/corebox/pkg/app/client/nodeapi"
 	"github.com/corebox-os/corebox/pkg/app/client/overview"
+	"github.com/corebox-os/corebox/pkg/base/clock"
 	"github.com/corebox-os/corebox/pkg/base/progress"
 	"github.com/corebox-os/corebox/pkg/base/version"
 	"github.com/corebox-os/corebox/pkg/cluster/registry"
@@ -213,10 +214,8 @@ func (o Options) watch(ctx context.Context, t turn) (outcome, error) {
 		if result == staged || result == upgraded {
 			return result, nil
 		}
-		select {
-		case <-ctx.Done():
+		if !clock.Sleep(ctx, pollInterval) {
 			return failed, fmt.Errorf("%w (%s); %s", context.Cause(ctx), shown, advice)
-		case <-time.After(pollInterval):
 		}
 	}
 }
