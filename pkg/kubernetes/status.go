@@ -41,7 +41,7 @@ func (s Status) Err() error {
 // election, Status waits until the nodes report again or their leases expire.
 func (o Operator) Status(ctx context.Context) (Status, error) {
 	for {
-		c, err := record.Read(ctx, o.commands.Store)
+		c, err := record.Read(ctx, o.Store)
 		if err != nil {
 			return Status{}, err
 		}

@@ -48,12 +48,17 @@ func (h Host) FollowGroups() error {
 	if h.LoadedAt().IsZero() {
 		return nil
 	}
+	return h.follow(withoutGroups)
+}
+
+// follow replaces the loaded rules by those that base derives from them and those of the groups, unless they are the same.
+func (h Host) follow(base func(loaded []rules.Rule) []rules.Rule) error {
 	return h.locked(func() error {
 		list, err := h.loaded()
 		if err != nil {
 			return err
 		}
-		wanted := h.withGroups(withoutGroups(list))
+		wanted := h.withGroups(base(list))
 		if slices.EqualFunc(list, wanted, isSameRule) {
 			return nil
 		}

@@ -3,6 +3,7 @@ package firewall
 import (
 	"encoding/json"
 	"fmt"
+	"maps"
 	"net/netip"
 	"os"
 	"slices"
@@ -54,9 +55,9 @@ type clusterState struct {
 }
 
 func (h Host) membership(members []Member) membership {
-	text, _ := os.ReadFile(h.path(layout.StateFile)) // noded reports a state that cannot be read
 	var state clusterState
-	if json.Unmarshal(text, &state) != nil || state.Format != 1 || state.Expelled != "" {
+	err := jsonfile.Read(h.path(layout.StateFile), &state) // noded reports a state that cannot be read
+	if err != nil || state.Format != 1 || state.Expelled != "" {
 		return membership{}
 	}
 	m := membership{members: members, ports: []uint16{layout.EnginePort, layout.JoinPort, layout.InspectPort}}
@@ -67,9 +68,7 @@ func (h Host) membership(members []Member) membership {
 	if state.Node.Replica && len(state.Replicas) == 1 {
 		m.solitude = h.solitude()
 	}
-	for _, address := range state.Replicas {
-		m.replicas = append(m.replicas, address)
-	}
+	m.replicas = slices.Collect(maps.Values(state.Replicas))
 	return m
 }
 

@@ -132,15 +132,5 @@ func (h Host) withSSHD(list []rules.Rule) []rules.Rule {
 // FollowSSHD opens and closes ports after sshd has moved. It does not read the firewall's files, in
 // which an edit may be half done.
 func (h Host) FollowSSHD() error {
-	return h.locked(func() error {
-		list, err := h.loaded()
-		if err != nil {
-			return err
-		}
-		wanted := h.withGroups(h.withSSHD(withoutGroups(list)))
-		if slices.EqualFunc(list, wanted, isSameRule) {
-			return nil
-		}
-		return h.write(wanted)
-	})
+	return h.follow(func(loaded []rules.Rule) []rules.Rule { return h.withSSHD(withoutGroups(loaded)) })
 }

@@ -55,13 +55,8 @@ func (c Config) NeedsInterface() bool {
 }
 
 // Closed returns the addresses that are reached only through the tunnel.
-func (c Config) Closed() (all []netip.Addr) {
-	for _, p := range c.Peers {
-		if p.IsClosed() {
-			all = append(all, p.Addresses...)
-		}
-	}
-	return append(all, c.closedFloating()...)
+func (c Config) Closed() []netip.Addr {
+	return append(c.Followers(), c.closedFloating()...)
 }
 
 // Opens reports whether next would let traffic out in clear that c keeps in the tunnel.
