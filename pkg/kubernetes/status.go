@@ -6,6 +6,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/corebox-os/corebox/pkg/base/clock"
 	"github.com/corebox-os/corebox/pkg/kubernetes/internal/plan"
 	"github.com/corebox-os/corebox/pkg/kubernetes/internal/record"
 )
@@ -52,9 +53,7 @@ func (o Operator) Status(ctx context.Context) (Status, error) {
 		if !status.Ready || len(silent) == 0 {
 			return status, nil
 		}
-		select {
-		case <-time.After(time.Second):
-		case <-ctx.Done():
+		if !clock.Sleep(ctx, time.Second) {
 			status.Ready = false
 			status.Problems = []string{"no report since the store has elected its leader: " + strings.Join(silent, ", ")}
 			return status, nil

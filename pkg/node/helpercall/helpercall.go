@@ -41,8 +41,7 @@ func Run(ctx context.Context, root string, verb project.Verb, groups []string, l
 	// The helper keeps the deadline itself, so that it can finish the container that it is replacing.
 	backstop, cancel := context.WithTimeout(context.WithoutCancel(ctx), limit+time.Minute)
 	defer cancel()
-	cmd := helper(backstop, log, append([]string{string(verb), limit.String()}, groups...)...)
-	cmd.Env = nodeEnvironment(root)
+	cmd := HelperOnNode(backstop, root, log, append([]string{string(verb), limit.String()}, groups...)...)
 	var v project.Verdict
 	err := call(cmd, &v)
 	return v, err
