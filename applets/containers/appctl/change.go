@@ -29,7 +29,7 @@ func (a *verbs) changeCommands() []*ucli.Command {
 	}, {
 		Name: "rollback", ArgsUsage: "[REVISION]", Usage: "Roll out an earlier revision again", Description: "appctl rollback\nappctl rollback 3",
 		Flags:  append(appverb.ChangeFlags(slices.Concat(overrides, pace)...), &ucli.IntFlag{Name: "to", Usage: "the `REVISION`", DefaultText: "what ran before the last deploy"}),
-		Action: a.rollBack,
+		Action: ctl.Counted(1, 2, a.rollBack),
 	}, {
 		Name: "stop", ArgsUsage: "[SERVICE...]", Usage: "Stop services until the next start or deploy", Description: "appctl stop",
 		Flags: appverb.ChangeFlags(), Action: a.Action(apps.Stop),
@@ -65,9 +65,6 @@ func (a *verbs) deploy(ctx *ucli.Context) error {
 }
 
 func (a *verbs) rollBack(ctx *ucli.Context) error {
-	if err := ctl.WantOperands(ctx, 1, 2); err != nil {
-		return err
-	}
 	if ctx.NArg() == 2 && (ctx.IsSet("to") || ctx.Set("to", ctx.Args().Get(1)) != nil) {
 		return cli.Usagef("name one revision by its number; 'appctl history' lists them")
 	}

@@ -38,7 +38,7 @@ func (a *verbs) copyCommand() *ucli.Command {
 			&ucli.BoolFlag{Name: "follow-link", Aliases: []string{"L"}, Usage: "if the source is a symbolic link, copy what it leads to"},
 			&ucli.StringFlag{Name: "snapshot", Usage: "copy from the service's snapshot with this `ID`, from the backup with this number, or from the 'latest'"},
 			&ucli.BoolFlag{Name: "dump", Usage: "with --snapshot: copy the database's dump; the source is SERVICE, and - is the dump itself"}),
-		Action: a.copy,
+		Action: ctl.Counted(3, 3, a.copy),
 	}
 }
 
@@ -82,9 +82,6 @@ func readCopy(ctx *ucli.Context, source, target string) (c apps.Copy, service st
 }
 
 func (a *verbs) copy(ctx *ucli.Context) error {
-	if err := ctl.WantOperands(ctx, 3, 3); err != nil {
-		return err
-	}
 	c, service, isUpload, err := readCopy(ctx, ctx.Args().Get(1), ctx.Args().Get(2))
 	if err != nil {
 		return err

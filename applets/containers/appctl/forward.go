@@ -25,7 +25,7 @@ const maxForwardedPorts = 64
 func (a *verbs) forwardCommand() *ucli.Command {
 	return &ucli.Command{
 		Name: "forward", ArgsUsage: "SERVICE [LOCAL:]PORT...", Usage: "Forward TCP ports from 127.0.0.1 to a service, until Ctrl-C; :PORT takes any free one",
-		Description: "appctl forward db 5432\nappctl forward web 8080:80", Flags: accessFlags(), Action: a.forward,
+		Description: "appctl forward db 5432\nappctl forward web 8080:80", Flags: accessFlags(), Action: ctl.Counted(3, 2+maxForwardedPorts, a.forward),
 	}
 }
 
@@ -59,9 +59,6 @@ func listen(operand string) (apps.Port, error) {
 }
 
 func (a *verbs) forward(ctx *ucli.Context) error {
-	if err := ctl.WantOperands(ctx, 3, 2+maxForwardedPorts); err != nil {
-		return err
-	}
 	service := ctx.Args().Get(1)
 	f := apps.Forward{Warnf: a.Warnf}
 	for _, operand := range ctx.Args().Slice()[2:] {

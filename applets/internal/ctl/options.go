@@ -25,6 +25,16 @@ func WantOperands(ctx *ucli.Context, least, most int) error {
 	return nil
 }
 
+// Counted runs action only with least to most operands. RefuseOperands covers the verbs that take none.
+func Counted(least, most int, action ucli.ActionFunc) ucli.ActionFunc {
+	return func(ctx *ucli.Context) error {
+		if err := WantOperands(ctx, least, most); err != nil {
+			return err
+		}
+		return action(ctx)
+	}
+}
+
 // Exclusive refuses options that have no effect together with the option mode.
 func Exclusive(ctx *ucli.Context, mode string, others ...string) error {
 	for _, other := range others {

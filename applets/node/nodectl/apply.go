@@ -30,7 +30,7 @@ func (g groupVerbs) applyCommand() *ucli.Command {
 			&ucli.BoolFlag{Name: "keep-going", Usage: "after a group has failed, still roll out the others, but delete none"},
 			ctl.CredentialsFlag(),
 		}, slices.Concat(appverb.Flags("yes", "no-backup"), scopedConsentFlags())...),
-		Action: wantingOperands(1, 1, g.withClient(g.apply)),
+		Action: ctl.Counted(1, 1, g.withClient(g.apply)),
 	}
 }
 

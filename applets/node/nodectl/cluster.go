@@ -32,13 +32,3 @@ func asOperator(ctx *ucli.Context, use func(context.Context, authority.Authority
 		return use(call, authority.New(store))
 	})
 }
-
-// wantingOperands runs action only with least to most operands. ctl.RefuseOperands covers the verbs that take none.
-func wantingOperands(least, most int, action ucli.ActionFunc) ucli.ActionFunc {
-	return func(ctx *ucli.Context) error {
-		if err := ctl.WantOperands(ctx, least, most); err != nil {
-			return err
-		}
-		return action(ctx)
-	}
-}

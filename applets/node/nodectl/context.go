@@ -58,7 +58,7 @@ func holderFlags() []ucli.Flag {
 }
 
 func withContextStore(least, most int, action func(*ucli.Context, contexts.Store) error) ucli.ActionFunc {
-	return wantingOperands(least, most, func(ctx *ucli.Context) error {
+	return ctl.Counted(least, most, func(ctx *ucli.Context) error {
 		store, err := contexts.UserStore()
 		if err != nil {
 			return err

@@ -47,7 +47,7 @@ type nodeCall struct {
 
 // onNode takes the node from the operand, or else the one that nodectl runs on.
 func onNode(action func(nodeCall) error) ucli.ActionFunc {
-	return wantingOperands(0, 1, func(ctx *ucli.Context) error {
+	return ctl.Counted(0, 1, func(ctx *ucli.Context) error {
 		state, stateErr := local.FindRoot().State()
 		withCredentials := ctx.String("credentials") != ""
 		name := state.Node.Name

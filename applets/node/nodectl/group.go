@@ -28,21 +28,18 @@ func groupCommands(call *cli.Call, applets cli.Table) []*ucli.Command {
 	files, overrides, pace := []string{"file", "files-dir", "env-file", "profile"}, appverb.OverrideOptions(), append(appverb.RolloutOptions(), "no-wait")
 	config := slices.Concat(files, overrides, []string{"adopt", "rehearse", "selector"})
 	verb := func(name, operands, usage, example string, action ucli.ActionFunc, flags []ucli.Flag, more ...ucli.Flag) *ucli.Command {
+		least, most := strings.Count(operands, " ")+1-strings.Count(operands, "["), strings.Count(operands, " ")+1
+		if strings.Contains(operands, "...") {
+			most = math.MaxInt
+		}
 		checked := func(ctx *ucli.Context) error {
-			least, most := strings.Count(operands, " ")+1-strings.Count(operands, "["), strings.Count(operands, " ")+1
-			if strings.Contains(operands, "...") {
-				most = math.MaxInt
-			}
-			if err := ctl.WantOperands(ctx, least, most); err != nil {
-				return err
-			}
 			if err := registry.CheckName(ctx.Args().First()); err != nil {
 				return cli.Usagef("%w", err)
 			}
 			return action(ctx)
 		}
 		flags = slices.Concat(flags, more, []ucli.Flag{ctl.CredentialsFlag()})
-		return &ucli.Command{Name: name, ArgsUsage: operands, Usage: usage, Description: example, Flags: flags, Action: checked}
+		return &ucli.Command{Name: name, ArgsUsage: operands, Usage: usage, Description: example, Flags: flags, Action: ctl.Counted(least, most, checked)}
 	}
 	return []*ucli.Command{{
 		Name: "group", Usage: "Give one config to a group of nodes", Description: "sudo nodectl group set web -f web.bu --selector role=web\nnodectl group status web",

@@ -42,7 +42,7 @@ func inspectCommands(call *cli.Call) []*ucli.Command {
 		}, {
 			Name: "restart", Usage: "Restart a unit, a container or a Compose service on one node after the other", ArgsUsage: "NAME",
 			Description: "sudo nodectl restart shop/web\nsudo nodectl restart haproxy.service --selector role=edge",
-			Flags:       append(slices.Concat(appverb.ChangeFlags(), nodeFlags()), ctl.CredentialsFlag(), ctl.TimeoutFlag(5*time.Minute)), Action: wantingOperands(1, 1, c.restart),
+			Flags:       append(slices.Concat(appverb.ChangeFlags(), nodeFlags()), ctl.CredentialsFlag(), ctl.TimeoutFlag(5*time.Minute)), Action: ctl.Counted(1, 1, c.restart),
 		}, {
 			Name: "reboot", Usage: "Drain and reboot one node after the other, each when the last works again", ArgsUsage: "[NODE...]",
 			Description: "sudo nodectl reboot web1\nsudo nodectl reboot --selector role=web",

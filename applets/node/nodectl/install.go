@@ -51,10 +51,10 @@ func installCommands(c *cli.Call, applets cli.Table) []*ucli.Command {
 				ctl.CredentialsFlag(),
 				&ucli.StringFlag{Name: "restore", Usage: "bring a lost cluster back from the `DESTINATION` of its backups"},
 			}, recoveryFlags()...),
-			Action: func(ctx *ucli.Context) error {
+			Action: ctl.Counted(1, 1, func(ctx *ucli.Context) error {
 				v := installVerb{inspectVerbs: inspectVerbs{c}, ctx: ctx, answers: bufio.NewReader(c.In), applets: ctl.AppletNames(applets)}
 				return v.run()
-			},
+			}),
 		},
 	}
 }
@@ -74,9 +74,6 @@ type installVerb struct {
 }
 
 func (v installVerb) run() (err error) {
-	if err := ctl.WantOperands(v.ctx, 1, 1); err != nil {
-		return err
-	}
 	v.target, err = openssh.Parse(v.ctx.Args().First())
 	if err == nil {
 		err = cmp.Or(checkRestoreOptions(v.Call, v.ctx), v.checkOptions())

@@ -51,9 +51,9 @@ func kubernetesCommand(call *cli.Call, applets cli.Table) *ucli.Command {
 				&ucli.DurationFlag{Name: "ttl", Value: 90 * 24 * time.Hour, Usage: "the certificate expires after `DURATION`"}),
 		}, {
 			Name: "upgrade", ArgsUsage: "VERSION", Usage: "Upgrade the control plane, and then one kubelet after the other", Description: "sudo nodectl kubernetes upgrade 1.37",
-			Flags: flags(2 * time.Hour), Action: wantingOperands(1, 1, k.upgrade),
+			Flags: flags(2 * time.Hour), Action: ctl.Counted(1, 1, k.upgrade),
 		}, {
-			Name: "bundle", ArgsUsage: "DIRECTORY", Usage: "Download the programs and images, for nodes without the Internet", Action: wantingOperands(1, 1, k.bundle),
+			Name: "bundle", ArgsUsage: "DIRECTORY", Usage: "Download the programs and images, for nodes without the Internet", Action: ctl.Counted(1, 1, k.bundle),
 			Description: "nodectl kubernetes bundle --version 1.36 ./bundle",
 			Flags: []ucli.Flag{
 				&ucli.StringFlag{Name: "version", Usage: "add `VERSION`; 1.MINOR is its latest patch", DefaultText: fmt.Sprint("1.", kubernetes.DefaultMinor)},
@@ -67,7 +67,7 @@ func kubernetesCommand(call *cli.Call, applets cli.Table) *ucli.Command {
 				return k.operate(ctx, func(call context.Context, o kubernetes.Operator) error { return o.Renew(call) })
 			},
 		}, {
-			Name: "remove", ArgsUsage: "NODE", Usage: "Drain a node, and take it out of Kubernetes", Description: "sudo nodectl kubernetes remove node4", Action: wantingOperands(1, 1, k.remove),
+			Name: "remove", ArgsUsage: "NODE", Usage: "Drain a node, and take it out of Kubernetes", Description: "sudo nodectl kubernetes remove node4", Action: ctl.Counted(1, 1, k.remove),
 			Flags: flags(30*time.Minute, &ucli.BoolFlag{Name: "force", Usage: "do not drain the node, and do not wait for one that is down"}),
 		}, {
 			Name: "disable", Usage: "Take Kubernetes off all nodes, and delete its objects", Description: "sudo nodectl kubernetes disable --delete-objects", Action: k.disable,

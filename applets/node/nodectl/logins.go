@@ -55,7 +55,7 @@ type loginsCall struct {
 }
 
 func (g groupVerbs) withLogins(least, most int, action func(loginsCall) error) ucli.ActionFunc {
-	return wantingOperands(least, most, func(ctx *ucli.Context) error {
+	return ctl.Counted(least, most, func(ctx *ucli.Context) error {
 		if least > 0 && (ctx.IsSet("node") || ctx.IsSet("selector")) {
 			return cli.Usagef("a key is revoked on all nodes or on none; leave out --node and --selector")
 		}

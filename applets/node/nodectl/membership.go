@@ -19,10 +19,10 @@ func (c clusterVerbs) membershipCommands() []*ucli.Command {
 	return []*ucli.Command{
 		{
 			Name: "promote", Usage: "Give a watcher a replica of the store, and with it the CA's key", ArgsUsage: "NODE", Description: "sudo nodectl promote web1",
-			Flags: []ucli.Flag{ctl.CredentialsFlag(), ctl.TimeoutFlag(2 * time.Minute)}, Action: wantingOperands(1, 1, c.promote),
+			Flags: []ucli.Flag{ctl.CredentialsFlag(), ctl.TimeoutFlag(2 * time.Minute)}, Action: ctl.Counted(1, 1, c.promote),
 		}, {
 			Name: "demote", Usage: "Take a node's replica away, keep it a watcher, and replace the CA", ArgsUsage: "NODE", Description: "sudo nodectl demote web1",
-			Flags: []ucli.Flag{ctl.CredentialsFlag(), ctl.TimeoutFlag(time.Minute)}, Action: wantingOperands(1, 1, c.demote),
+			Flags: []ucli.Flag{ctl.CredentialsFlag(), ctl.TimeoutFlag(time.Minute)}, Action: ctl.Counted(1, 1, c.demote),
 		}, {
 			Name: "settings", Usage: "Show or change the cluster's settings", Description: "nodectl settings\nsudo nodectl settings --replicas 5 --reap-after 30d",
 			Flags: []ucli.Flag{

@@ -42,10 +42,10 @@ func (c clusterVerbs) nodeCommands() []*ucli.Command {
 			Action: c.nodes,
 		}, {
 			Name: "label", Usage: "Set labels of a node; KEY- removes one", ArgsUsage: "NODE KEY=VALUE...", Description: "sudo nodectl label web1 role=web canary-",
-			Flags: []ucli.Flag{ctl.CredentialsFlag(), ctl.TimeoutFlag(20 * time.Second)}, Action: wantingOperands(2, math.MaxInt, c.label),
+			Flags: []ucli.Flag{ctl.CredentialsFlag(), ctl.TimeoutFlag(20 * time.Second)}, Action: ctl.Counted(2, math.MaxInt, c.label),
 		}, {
 			Name: "remove", Usage: "Remove a node from the cluster, revoke its certificates, and replace the CA if the node has its key", ArgsUsage: "NODE", Description: "sudo nodectl remove web1",
-			Flags: append(appverb.ChangeFlags(), ctl.CredentialsFlag(), ctl.TimeoutFlag(time.Minute)), Action: wantingOperands(1, 1, c.remove),
+			Flags: append(appverb.ChangeFlags(), ctl.CredentialsFlag(), ctl.TimeoutFlag(time.Minute)), Action: ctl.Counted(1, 1, c.remove),
 		},
 	}, c.problemCommands()...)
 }

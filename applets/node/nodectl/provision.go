@@ -84,7 +84,7 @@ func (c configVerbs) nodeCommands(files, output ucli.Flag) []*ucli.Command {
 
 // onNode wraps a verb that takes at most so many operands and needs root on a node.
 func (c configVerbs) onNode(most int, action func(*ucli.Context, *provision.Node) error) ucli.ActionFunc {
-	return wantingOperands(0, most, func(ctx *ucli.Context) error {
+	return ctl.Counted(0, most, func(ctx *ucli.Context) error {
 		n, err := provision.Local(c.Err)
 		if err != nil {
 			return err

@@ -47,10 +47,10 @@ func replaceCommand(c *cli.Call, applets cli.Table) *ucli.Command {
 		Name: "replace", ArgsUsage: "OLD NEW", Usage: "Hand all that a node does to another, and remove it; NEW is a node, or USER@HOST of a server to erase and install",
 		Description: "nodectl replace node1 node2 --dry-run\nnodectl replace node1 root@192.0.2.8 --name node2\nnodectl replace --lost node1 node2",
 		Flags:       append(flags, ctl.CredentialsFlag()),
-		Action: func(ctx *ucli.Context) error {
+		Action: ctl.Counted(2, 2, func(ctx *ucli.Context) error {
 			v := &replaceVerb{Command: appverb.New(c, applets, apps.Words{Context: ctx.String("context")}), ctx: ctx}
 			return v.run()
-		},
+		}),
 	}
 }
 
@@ -76,9 +76,6 @@ type replaceVerb struct {
 
 func (v *replaceVerb) readRequest() error {
 	ctx := v.ctx
-	if err := ctl.WantOperands(ctx, 2, 2); err != nil {
-		return err
-	}
 	r := apps.Replacement{Old: ctx.Args().Get(0), New: ctx.Args().Get(1), DryRun: ctx.Bool("dry-run"), Yes: ctx.Bool("yes"), Inspect: v.inspectEngine}
 	r.GivenUp, r.SkipsDNS, r.DNSPatience = repeated.Of(ctx, "empty-volumes"), ctx.Bool("skip-dns"), ctx.Duration("dns-timeout")
 	r.WithoutDisks = repeated.Of(ctx, "without-disk")

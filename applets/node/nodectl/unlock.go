@@ -24,7 +24,7 @@ func (c clusterVerbs) unlockCommands() []*ucli.Command {
 			&ucli.StringFlag{Name: "fingerprint", Usage: "approve only the state with the `FINGERPRINT` that the node's console shows; required for more than a firmware update"},
 			ctl.FormatFlag(), ctl.CredentialsFlag(), ctl.TimeoutFlag(20 * time.Second),
 		},
-		Action: wantingOperands(0, 1, c.unlock),
+		Action: ctl.Counted(0, 1, c.unlock),
 	}}
 }
 

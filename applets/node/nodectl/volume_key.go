@@ -21,7 +21,7 @@ func (c clusterVerbs) volumeKeyCommands() []*ucli.Command {
 		Name: "volume-key", Usage: "Print a key that a node has generated for an encrypted data volume, or list those keys", ArgsUsage: "[ID]",
 		Description: "nodectl volume-key\nnodectl volume-key 3f2a9c41d07e > web1-data.key",
 		Flags:       []ucli.Flag{ctl.FormatFlag(), ctl.CredentialsFlag(), ctl.TimeoutFlag(20 * time.Second)},
-		Action:      wantingOperands(0, 1, c.volumeKey),
+		Action:      ctl.Counted(0, 1, c.volumeKey),
 	}}
 }
 

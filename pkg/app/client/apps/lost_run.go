@@ -6,7 +6,6 @@ import (
 	"errors"
 	"fmt"
 	"maps"
-	"net/netip"
 	"slices"
 	"strings"
 
@@ -87,12 +86,7 @@ func (c *Client) loadLostBlobs(ctx context.Context, name string) error {
 	for _, s := range c.groups().ServicesAt(ctx, name, c.groups().InEffect(name)) {
 		missing = append(missing, catalog.BlobsOf(s)...)
 	}
-	upload := blobstore.Upload{Replicas: blobstore.Replicas{Access: c.Access, Addresses: map[string]netip.Addr{}}, Group: name}
-	for node := range c.groups().Live {
-		if n := c.groups().Nodes[node]; n.Replica {
-			upload.Replicas.Addresses[node] = n.Address
-		}
-	}
+	upload := blobstore.Upload{Replicas: c.groups().LiveReplicas(c.Access), Group: name}
 	missing, err := upload.Lacking(ctx, slices.Compact(slices.Sorted(slices.Values(missing))))
 	if err != nil || len(missing) == 0 {
 		return err

@@ -6,7 +6,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"net/netip"
 	"slices"
 	"strings"
 
@@ -65,12 +64,7 @@ func (c *Catalog) Exported(ctx context.Context, access local.Access, name string
 	if err != nil {
 		return r, false, err
 	}
-	replicas := blobstore.Replicas{Access: access, Addresses: map[string]netip.Addr{}}
-	for node := range c.Live {
-		if n := c.Nodes[node]; n.Replica {
-			replicas.Addresses[node] = n.Address
-		}
-	}
+	replicas := c.LiveReplicas(access)
 	for _, s := range p.Services {
 		whole, err := withFiles(ctx, replicas, name, s)
 		if err != nil {

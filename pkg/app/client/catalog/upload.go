@@ -7,6 +7,7 @@ import (
 	"slices"
 
 	"github.com/corebox-os/corebox/pkg/app/store/blobstore"
+	"github.com/corebox-os/corebox/pkg/cluster/local"
 	"github.com/corebox-os/corebox/pkg/model/project"
 )
 
@@ -54,4 +55,15 @@ func (c *Catalog) earlierArchives(ctx context.Context, d Draft) map[string]strin
 		bases[s.Archive.Digest] = before[max(at, 0)].Archive.Digest
 	}
 	return bases
+}
+
+// LiveReplicas returns the replicas that are up.
+func (c *Catalog) LiveReplicas(access local.Access) blobstore.Replicas {
+	replicas := blobstore.Replicas{Access: access, Addresses: map[string]netip.Addr{}}
+	for node := range c.Live {
+		if n := c.Nodes[node]; n.Replica {
+			replicas.Addresses[node] = n.Address
+		}
+	}
+	return replicas
 }

@@ -1,22 +1,13 @@
 package overview
 
 import (
-	"context"
 	"strings"
-	"time"
-
-	clientv3 "go.etcd.io/etcd/client/v3"
 
 	"github.com/corebox-os/corebox/pkg/cluster/authority"
 	"github.com/corebox-os/corebox/pkg/model/finding"
 )
 
-// readExposure reports a trusted CA whose key is on the disk of a former replica.
-func readExposure(ctx context.Context, store clientv3.KV, options []clientv3.OpOption) ([]finding.Finding, error) {
-	e, err := authority.ReadExposure(ctx, store, time.Now(), options...)
-	return exposureFindings(e), err
-}
-
+// exposureFindings reports a trusted CA whose key is on the disk of a former replica.
 func exposureFindings(e authority.Exposure) []finding.Finding {
 	const topic, danger = "old CA", ", so whoever gets that disk can become an operator; "
 	holders := "its key is on the disk of " + strings.Join(e.Nodes, ", ")

@@ -58,11 +58,11 @@ func read(ctx context.Context, store *clientv3.Client, quorum bool, options ...c
 	}
 	c := f.cluster()
 	c.expiring = expiring(credentials, time.Now())
-	exposed, err := readExposure(ctx, store, options)
+	exposure, err := authority.ReadExposure(ctx, store, time.Now(), options...)
 	if err != nil {
 		return Cluster{}, err
 	}
-	c.expiring = append(exposed, c.expiring...)
+	c.expiring = append(exposureFindings(exposure), c.expiring...)
 	c.Revision = revision
 	c.imageWarnings, err = readAll[map[string]string](ctx, store, layout.ImageWarnings, options)
 	if err != nil {
