@@ -9,7 +9,6 @@ import (
 	"fmt"
 	"io/fs"
 	"os"
-	"path/filepath"
 	"slices"
 	"strings"
 	"time"
@@ -289,10 +288,7 @@ func (b *boot) notice(reason error) error {
 		text += "Until it is, /var does not grow to the size of the disk.\n"
 	}
 	text += "Supply a config that passes 'nodectl config check', and reboot.\n\n"
-	if err := os.MkdirAll(filepath.Dir(b.path(noticeFile)), 0o755); err != nil {
-		return err
-	}
-	return os.WriteFile(b.path(noticeFile), []byte(strings.ReplaceAll(text, `\`, `\\`)), 0o644)
+	return b.writeFile(noticeFile, strings.ReplaceAll(text, `\`, `\\`))
 }
 
 // Complete ends a first boot that Boot has provisioned. Until then a power cut leads to

@@ -3,9 +3,9 @@ package tunnel
 import (
 	"cmp"
 	"fmt"
-	"strings"
 	"time"
 
+	"github.com/corebox-os/corebox/pkg/base/series"
 	"github.com/corebox-os/corebox/pkg/model/finding"
 )
 
@@ -117,11 +117,8 @@ func (c Config) adviseOnPorts(peers []Peer) finding.Remedy {
 func namesOf(peers []Peer) string {
 	const most = 3
 	var names []string
-	for _, p := range peers[:min(len(peers), most)] {
+	for _, p := range peers {
 		names = append(names, p.Name)
 	}
-	if len(peers) > most {
-		return fmt.Sprintf("%s and %d more", strings.Join(names, ", "), len(peers)-most)
-	}
-	return strings.Join(names, ", ")
+	return series.Brief(names, most, ", ")
 }
