@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"context"
 	"crypto/sha256"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"os"
@@ -14,7 +13,7 @@ import (
 
 	"github.com/corebox-os/corebox/pkg/app/backup/internal/frozen"
 	"github.com/corebox-os/corebox/pkg/app/backup/internal/repository"
-	"github.com/corebox-os/corebox/pkg/base/atomicfile"
+	"github.com/corebox-os/corebox/pkg/base/jsonfile"
 	"github.com/corebox-os/corebox/pkg/box/projectdir"
 	"github.com/corebox-os/corebox/pkg/model/project"
 )
@@ -84,14 +83,10 @@ func leaveBaseline(ctx context.Context, l projectdir.Local, saved Saved, from so
 	if err := store(l.Path(baselinesDir, name), &next); err != nil {
 		return err
 	}
-	content, err := json.Marshal(from)
-	if err != nil {
-		return err
-	}
 	if err := os.MkdirAll(sourcesDir(l), 0o700); err != nil {
 		return err
 	}
-	return atomicfile.Write(filepath.Join(sourcesDir(l), name), content, 0o600)
+	return jsonfile.Write(filepath.Join(sourcesDir(l), name), from, 0o600)
 }
 
 // list finds no settled file in a whole copy, whose inodes say nothing about the place.
@@ -152,8 +147,8 @@ func loadBaseline(l projectdir.Local, place string, from source) (b baseline) {
 
 // loadSource returns the zero value for a place that no recent backup has saved.
 func loadSource(l projectdir.Local, place string) (from source) {
-	content, err := os.ReadFile(filepath.Join(sourcesDir(l), fileNameOf(place)))
-	if err != nil || json.Unmarshal(content, &from) != nil || time.Since(from.Time).Abs() > maxAge {
+	err := jsonfile.Read(filepath.Join(sourcesDir(l), fileNameOf(place)), &from)
+	if err != nil || time.Since(from.Time).Abs() > maxAge {
 		return source{}
 	}
 	return from
