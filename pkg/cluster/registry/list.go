@@ -8,6 +8,7 @@ import (
 
 	clientv3 "go.etcd.io/etcd/client/v3"
 
+	"github.com/corebox-os/corebox/pkg/model/finding"
 	"github.com/corebox-os/corebox/pkg/model/layout"
 )
 
@@ -23,7 +24,7 @@ func List(ctx context.Context, store clientv3.KV, options ...clientv3.OpOption) 
 	for _, kv := range reply.Responses[1].GetResponseRange().Kvs {
 		status := &Status{}
 		if json.Unmarshal(kv.Value, status) != nil { // one node must not hide the others
-			status = &Status{Problems: []string{"its status is unreadable"}}
+			status = Unreadable()
 		}
 		live[strings.TrimPrefix(string(kv.Key), layout.Live)] = status
 	}
@@ -84,4 +85,10 @@ func Change(ctx context.Context, store clientv3.KV, name string, edit func(*Node
 			return n, nil
 		}
 	}
+}
+
+// Unreadable stands for a status that cannot be decoded. Its finding hides all others, so nothing counts as resolved.
+func Unreadable() *Status {
+	const topic = "its status is unreadable"
+	return &Status{Problems: []string{topic}, Findings: []finding.Finding{{Kind: topic, Hides: []finding.Scope{{}}}}}
 }

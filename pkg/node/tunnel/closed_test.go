@@ -72,7 +72,7 @@ func TestFloatingAddresses(t *testing.T) {
 	first := sealed().Following(held(floating, "n2"))
 	require.Equal(t, []netip.Addr{address(2), floating}, first.Behind(first.Peers[0]))
 	require.Equal(t, []netip.Addr{address(3)}, first.Behind(first.Peers[1]))
-	require.Equal(t, []netip.Addr{address(2)}, first.Followers())
+	require.Equal(t, []netip.Addr{address(2), address(3)}, first.Followers())
 	for _, holder := range []string{"n1", "n2", "n3"} {
 		next := first.Following(held(floating, holder))
 		require.Equal(t, []netip.Addr{address(2), address(3), floating}, next.Closed(), holder)

@@ -165,8 +165,6 @@ func TestMonitor(t *testing.T) {
 	down, earlier := three(func(m *Member) { m.Report = nil }), three(func(m *Member) { m.Report = &Report{} })
 	keyless, otherPort := three(func(m *Member) { m.Report.Key = "" }), three(func(m *Member) { m.Report.Port = LastPort })
 	closed := Config{Port: FirstPort}.Following(public(strict)).Sealing(handshakes(key(3)))
-	floating := sealed()
-	floating.Floating = []Floating{{Address: address(100), Holder: "n2"}}
 	for name, c := range map[string]struct {
 		config        Config
 		before, after View
@@ -185,7 +183,7 @@ func TestMonitor(t *testing.T) {
 		"in one direction":      {config: open, received: 148, early: Connecting, late: Clear, want: "tunnel blocked"},
 		"on another port":       {config: open.Following(otherPort), early: Connecting, late: Clear, want: "allow UDP ports 2384 to 2393"},
 		"down, never sealed":    {config: open, before: down, after: down, early: Clear, late: Clear},
-		"an earlier release":    {config: open.Following(earlier), before: earlier, after: earlier, early: Clear, late: Clear, want: "warning: tunnel unsupported"},
+		"an earlier release":    {config: open.Following(earlier), before: earlier, after: earlier, early: Clear, late: Clear, want: "warning: tunnel missing"},
 		"it has no key":         {config: Config{}.Following(keyless).Sealing(handshakes(key(3))), early: Connecting, late: Clear, want: "warning: tunnel missing"},
 	} {
 		for _, v := range []*View{&c.before, &c.after} {

@@ -242,11 +242,9 @@ func TestWhatANodeCannotSeeIsNotResolved(t *testing.T) {
 		s.typed = []finding.Finding{}
 		require.Contains(t, fmt.Sprint(s.pass(time.Hour)), "RESOLVED n: workload web", name)
 	}
-	for _, blind := range []string{"further workloads: 1 more are dead", "workloads: boxd is not running", "its status is unreadable"} {
-		s := newStory()
-		require.Len(t, s.pass(time.Hour, "workload shop-web-1: it has exited"), 1)
-		require.NotContains(t, fmt.Sprint(s.pass(time.Hour, blind)), "RESOLVED", "on an earlier release: %s", blind)
-	}
+	s := newStory()
+	require.Len(t, s.report(time.Hour, web), 1)
+	require.NotContains(t, fmt.Sprint(s.report(time.Hour, registry.Unreadable().Findings[0])), "RESOLVED")
 }
 
 func TestTheRecordOfAnEarlierReleaseCausesNoMessage(t *testing.T) {

@@ -93,7 +93,7 @@ func TestAProblemThatLastsIsRepeated(t *testing.T) {
 
 func TestAdviceRepeatsTheContext(t *testing.T) {
 	var f facts
-	const status = `{"name": "shop", "phase": "reverted", "failure": {"node": "n1", "reason": "see 'nodectl group history shop'"},
+	const status = `{"name": "shop", "phase": "reverted", "failure": {"node": "n1", "reason": "see 'appctl history -p shop'"},
 		"target": {"number": 2, "digest": "e", "services": [{"name": "web"}]}, "stable": {"number": 1, "digest": "d", "services": [{"name": "web"}]}}`
 	require.NoError(t, json.Unmarshal([]byte(status), &f.Status))
 	f.HasQuorum, f.Placed = true, map[string][]string{"web": {"n1"}}

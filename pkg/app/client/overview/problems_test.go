@@ -71,6 +71,11 @@ func TestANodeThatIsTooOldIsAProblem(t *testing.T) {
 	problems := facts{quorum: true, entries: entries}.cluster().Problems(nil)
 	require.Len(t, problems, 1)
 	require.Regexp(t, "^c: release: .*by way of 0.9.0.*git checkout", problems[0].String())
+
+	entries[2].Status = registry.Unreadable()
+	problems = facts{quorum: true, entries: entries}.cluster().Problems(nil)
+	require.Len(t, problems, 1)
+	require.Equal(t, "c: its status is unreadable", problems[0].String())
 }
 
 func TestWarningsAboutImagesNeedNoNode(t *testing.T) {

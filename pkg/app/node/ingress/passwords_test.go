@@ -144,5 +144,5 @@ func TestASiteWhosePasswordRelease060HasDroppedStaysClosed(t *testing.T) {
 	p := changing(route, route, rollout.Rolling)
 	sites, _, _ := p.cluster.sites("n1")
 	p.findHashes(t.Context(), sites)
-	require.ErrorContains(t, sites[0].closed, "has dropped its password")
+	require.ErrorContains(t, sites[0].closed, "has lost its password")
 }

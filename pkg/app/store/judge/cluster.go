@@ -34,6 +34,10 @@ func Release(node registry.Entry) []finding.Finding {
 	if node.Status == nil || node.Status.Compose >= project.BaseAbility {
 		return nil
 	}
+	hidesAll := func(f finding.Finding) bool { return slices.Contains(f.Hides, finding.Scope{}) }
+	if slices.ContainsFunc(node.Status.Findings, hidesAll) { // its abilities are not known
+		return nil
+	}
 	remedy := finding.Remedy{Next: finding.Nodectl("nodes")}
 	return []finding.Finding{{Kind: "release", Subject: finding.Subject{Node: node.Name}, Cause: version.ErrTooOld.Error(), Remedy: remedy}}
 }
