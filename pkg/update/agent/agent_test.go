@@ -19,6 +19,7 @@ import (
 	"github.com/creack/pty"
 	"github.com/stretchr/testify/require"
 
+	"github.com/corebox-os/corebox/pkg/model/errcode"
 	"github.com/corebox-os/corebox/pkg/testbed/need"
 	"github.com/corebox-os/corebox/pkg/update/bootdisk"
 	"github.com/corebox-os/corebox/pkg/update/control"
@@ -148,6 +149,7 @@ func TestWavesChannelsAndPins(t *testing.T) {
 	})
 	n.configure("WAVE_POSITION=5 REBOOT_STRATEGY=off")
 	n.await("^waiting: 2 starts at the next reboot.*next 2")
+	n.waitsFor(errcode.AwaitsReboot)
 	w.sign(func() error { return w.repo.Pause("2") })
 	n.await("paused.*next 1")
 	w.sign(func() error { return w.repo.Resume("2") })
@@ -183,6 +185,7 @@ func TestValidationWindowAndUsers(t *testing.T) {
 	n.await("does not accept this node's configuration: unknown key.*next 1")
 	fixed.Store(true)
 	n.await("^waiting: outside the reboot window")
+	n.waitsFor(errcode.AwaitsWindow)
 	n.boot("1") // a staged version does not start by accident
 	n.configure(window(-2 * time.Hour))
 	n.await("^waiting: logged-in users were warned.*next 2")

@@ -23,6 +23,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/corebox-os/corebox/pkg/base/atomicfile"
+	"github.com/corebox-os/corebox/pkg/model/errcode"
 	"github.com/corebox-os/corebox/pkg/testbed/need"
 	"github.com/corebox-os/corebox/pkg/update/bootdisk"
 	"github.com/corebox-os/corebox/pkg/update/bootdisk/disktest"
@@ -272,6 +273,14 @@ func (n *node) report() string {
 func (n *node) await(pattern string) {
 	n.t.Helper()
 	await(n.t, pattern, n.report)
+}
+
+// waitsFor checks the code by which `nodectl upgrade` decides.
+func (n *node) waitsFor(want errcode.Code) {
+	n.t.Helper()
+	if s, err := n.client.Status(n.t.Context()); s.ReasonCode != want {
+		n.t.Fatalf("the code of %q is %q, want %q (%v)", s.Reason, s.ReasonCode, want, err)
+	}
 }
 
 func await(t *testing.T, pattern string, look func() string) {

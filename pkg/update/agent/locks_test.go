@@ -15,6 +15,7 @@ import (
 
 	kvconfig "github.com/corebox-os/corebox/pkg/kv/config"
 	"github.com/corebox-os/corebox/pkg/kv/daemon"
+	"github.com/corebox-os/corebox/pkg/model/errcode"
 	"github.com/corebox-os/corebox/pkg/update/bootdisk"
 )
 
@@ -92,6 +93,7 @@ func TestRollingUpdate(t *testing.T) {
 	c := w.node("c", settings(2))
 	b.failsGate("no network", "1")
 	c.await("^waiting: the rollout of 2 is halted because it failed on b: no network")
+	c.waitsFor(errcode.Halted)
 	c.editLock(LockEdit{Resume: true})
 	c.updatesTo("2")
 }

@@ -107,7 +107,7 @@ func (o *operator) try(ctx context.Context, r spec.Request) error {
 			o.isOnTrial = err != nil || ctx.Err() != nil
 			return cmp.Or(err, ctx.Err())
 		case v.Final, o.now.After(e.Deadline):
-			return errors.New(v.Problem)
+			return v.Err()
 		}
 		o.idle(conversion / 2)
 	}

@@ -7,6 +7,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/corebox-os/corebox/pkg/app/reconcile/spec"
+	"github.com/corebox-os/corebox/pkg/model/errcode"
 	"github.com/corebox-os/corebox/pkg/model/project"
 )
 
@@ -25,7 +26,9 @@ func newImport(t *testing.T, flaw flaw) (story, func(*definition)) {
 func TestAnImportOutlastsItsTrialAndTheRetryWaitsForIt(t *testing.T) {
 	s, add := newImport(t, sound)
 	_, request := s.next(app, add)
-	require.ErrorContains(t, s.try(t.Context(), request), "service app is unhealthy")
+	failure := s.try(t.Context(), request)
+	require.ErrorContains(t, failure, "service app is unhealthy")
+	require.Equal(t, errcode.Cause{Code: errcode.Unhealthy, Service: "app"}, errcode.CauseOf(failure))
 	importing := s.of("app")[0].start
 	_, err := s.goBack()
 	require.ErrorContains(t, err, "service app is still migrating or initialising")
