@@ -112,10 +112,11 @@ func (a *verbs) status(ctx *ucli.Context) error {
 }
 
 func (a *verbs) logs(ctx *ucli.Context) error {
-	query, err := ctl.ProjectLogsQuery(ctl.WithOperands(ctx), time.Now(), ctx.Args().First(), ctx.Args().Tail())
+	query, err := ctl.LogsQuery(ctl.WithOperands(ctx), time.Now(), ctl.AllLogLines)
 	if err != nil {
 		return err
 	}
+	query.Project, query.Services = ctx.Args().First(), ctx.Args().Tail()
 	app, err := a.read(ctx, apps.Public)
 	if err != nil {
 		return err
@@ -129,7 +130,7 @@ func (a *verbs) logs(ctx *ucli.Context) error {
 			a.Warnf("service %s runs on a schedule; 'nodectl logs --unit job-%s.%[1]s.service' has the output of its runs", s.Name, app.Name)
 		}
 	}
-	return ctl.PrintLogsOf(a.Call, ctx, nodes, query)
+	return ctl.PrintLogs(a.Call, ctx, nodes, query)
 }
 
 func (a *verbs) inService(ctx *ucli.Context) error {

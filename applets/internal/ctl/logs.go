@@ -57,19 +57,8 @@ func parseSince(text string, now time.Time) (time.Time, error) {
 	return since, nil
 }
 
-// ProjectLogsQuery is LogsQuery for the containers of a project, of which a node sends any number of lines.
-func ProjectLogsQuery(ctx *ucli.Context, now time.Time, project string, services []string) (nodeapi.LogQuery, error) {
-	query, err := logsQuery(ctx, now, AllLogLines)
-	query.Project, query.Services = project, services
-	return query, err
-}
-
-// LogsQuery checks the options, and returns what they select.
-func LogsQuery(ctx *ucli.Context, now time.Time) (nodeapi.LogQuery, error) {
-	return logsQuery(ctx, now, MaxLogLines)
-}
-
-func logsQuery(ctx *ucli.Context, now time.Time, most int) (query nodeapi.LogQuery, err error) {
+// LogsQuery checks the options, and returns what they select. most is MaxLogLines or, for a project, AllLogLines.
+func LogsQuery(ctx *ucli.Context, now time.Time, most int) (query nodeapi.LogQuery, err error) {
 	if err := cmp.Or(WantOperands(ctx, 0, 0), Exclusive(ctx, "container", "unit")); err != nil {
 		return query, err
 	}
@@ -98,17 +87,8 @@ func logsQuery(ctx *ucli.Context, now time.Time, most int) (query nodeapi.LogQue
 	return query, err
 }
 
-// PrintLogs asks the nodes that the options choose for the logs of a query, and prints them merged by time.
-func PrintLogs(c *cli.Call, ctx *ucli.Context, query nodeapi.LogQuery) error {
-	_, nodes, err := Targets(ctx)
-	if err != nil {
-		return err
-	}
-	return PrintLogsOf(c, ctx, nodes, query)
-}
-
-// PrintLogsOf is PrintLogs for some nodes.
-func PrintLogsOf(c *cli.Call, ctx *ucli.Context, nodes []registry.Node, query nodeapi.LogQuery) error {
+// PrintLogs asks some nodes for the logs of a query, and prints them merged by time.
+func PrintLogs(c *cli.Call, ctx *ucli.Context, nodes []registry.Node, query nodeapi.LogQuery) error {
 	access, err := OperatorAccess(ctx)
 	if err != nil {
 		return err

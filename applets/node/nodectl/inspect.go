@@ -93,9 +93,13 @@ func (c inspectVerbs) logs(ctx *ucli.Context) error {
 		}
 		ctx = ctl.WithOperands(ctx)
 	}
-	query, err := ctl.LogsQuery(ctx, time.Now())
+	query, err := ctl.LogsQuery(ctx, time.Now(), ctl.MaxLogLines)
 	if err != nil {
 		return err
 	}
-	return ctl.PrintLogs(c.Call, ctx, query)
+	_, nodes, err := ctl.Targets(ctx)
+	if err != nil {
+		return err
+	}
+	return ctl.PrintLogs(c.Call, ctx, nodes, query)
 }

@@ -3,6 +3,7 @@
 package provision
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"strings"
@@ -40,10 +41,7 @@ func (n *Node) runProjects(ctx context.Context, verb project.Verb, groups []stri
 		return project.Verdict{}, nil
 	}
 	v, err := helpercall.Run(ctx, n.Root, verb, groups, n.Log)
-	if err == nil {
-		err = v.Err()
-	}
-	return v, err
+	return v, cmp.Or(err, v.Err())
 }
 
 // startProjects runs without the lock, so that a revert can interrupt it.

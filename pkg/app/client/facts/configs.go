@@ -1,7 +1,9 @@
 package facts
 
 import (
+	"cmp"
 	"context"
+	"errors"
 	"maps"
 	"slices"
 	"strings"
@@ -33,7 +35,7 @@ func (r *Reader) previewConfig(ctx context.Context, c *Change) error {
 	responses := slices.Concat(r.Cluster.Preview(ctx, d.Group, getting, d.Text), r.Cluster.Preview(ctx, d.Group, leaving, nil))
 	for _, response := range responses {
 		if response.Err != nil || len(response.Values) == 0 {
-			unknown.Addf(response.Node, "cannot ask what the config would do there: %s", describeFailure(response.Err))
+			unknown.Addf(response.Node, "cannot ask what the config would do there: %s", cmp.Or(response.Err, errEmptyResponse))
 			continue
 		}
 		previews[response.Node] = response.Values[0]
@@ -53,12 +55,7 @@ func (r *Reader) previewConfig(ctx context.Context, c *Change) error {
 	return nil
 }
 
-func describeFailure(err error) string {
-	if err == nil {
-		return "its response is empty"
-	}
-	return err.Error()
-}
+var errEmptyResponse = errors.New("its response is empty")
 
 // noteRemaining names what still admits the people whom a config removes, on any node.
 func (r *Reader) noteRemaining(ctx context.Context, c *Change, removal plan.Removal, previews plan.Previews) {
@@ -83,7 +80,7 @@ func (r *Reader) noteRemaining(ctx context.Context, c *Change, removal plan.Remo
 	}
 	for _, response := range r.Cluster.Logins(ctx, others) {
 		if response.Err != nil || len(response.Values) == 0 {
-			unknown.Addf(response.Node, unknownFormat, describeFailure(response.Err))
+			unknown.Addf(response.Node, unknownFormat, cmp.Or(response.Err, errEmptyResponse))
 			continue
 		}
 		logins[response.Node] = response.Values[0].All

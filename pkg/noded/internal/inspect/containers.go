@@ -68,8 +68,8 @@ func summarize(c container.Summary) nodeapi.Container {
 
 // openContainerLog fails with the status 404 if the node has no container of that name.
 func (s Server) openContainerLog(ctx context.Context, q query) (logSource, error) {
-	missing := statusError{http.StatusNotFound, errcode.NotFound.Mark(fmt.Errorf("no container is named %q", q.container))}
-	names, err := workload.Node{Root: s.Root}.Containers(ctx, q.container)
+	missing := statusError{http.StatusNotFound, errcode.NotFound.Mark(fmt.Errorf("no container is named %q", q.Container))}
+	names, err := workload.Node{Root: s.Root}.Containers(ctx, q.Container)
 	switch {
 	case err != nil:
 		return logSource{}, err
@@ -93,18 +93,18 @@ func openLogOf(ctx context.Context, boxd *client.Client, id string, q query) (lo
 	if err != nil {
 		return logSource{}, fmt.Errorf("cannot find the container: %w", err)
 	}
-	options := client.ContainerLogsOptions{Tail: strconv.Itoa(q.lines), Follow: q.follow}
+	options := client.ContainerLogsOptions{Tail: strconv.Itoa(q.lines), Follow: q.Follow}
 	if q.lines == allLines {
 		options.Tail = "all"
 	}
-	if q.lines == allLines && !q.since.IsZero() {
-		options.Since = q.since.Format(time.RFC3339Nano)
+	if q.lines == allLines && !q.Since.IsZero() {
+		options.Since = q.Since.Format(time.RFC3339Nano)
 	}
 	lines, err := servicelog.Open(ctx, boxd, found.Container, options)
 	if err != nil {
 		return logSource{}, fmt.Errorf("cannot read the container's log: %w", err)
 	}
-	return logSource{lines, func(line []byte) entry { return parseContainerLine(q.container, string(line)) }}, nil
+	return logSource{lines, func(line []byte) entry { return parseContainerLine(q.Container, string(line)) }}, nil
 }
 
 func parseContainerLine(source, line string) entry {

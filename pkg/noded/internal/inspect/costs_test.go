@@ -69,7 +69,8 @@ func TestOnlyAnOperatorKeepsAConnection(t *testing.T) {
 func TestOnlyAProjectHasLongLogs(t *testing.T) {
 	q, err := parseQuery(url.Values{"project": {"shop"}, "lines": {"10000", "50000"}})
 	require.NoError(t, err)
-	require.Equal(t, query{project: "shop", lines: 50_000, isLong: true}, q)
+	require.Equal(t, 50_000, q.lines)
+	require.True(t, q.IsLong())
 	_, err = parseQuery(url.Values{"lines": {"10000", "50000"}})
 	require.ErrorContains(t, err, "only a project")
 	_, err = parseQuery(url.Values{"project": {"shop"}, "lines": {"10000", "-1"}})

@@ -17,10 +17,10 @@ import (
 // releases of systemd.
 func journalArguments(q query) []string {
 	args := []string{"--quiet", "--no-pager", "--all", "--output=json", "--output-fields=MESSAGE,SYSLOG_IDENTIFIER,_COMM", "--lines=" + strconv.Itoa(q.lines)}
-	for _, unit := range q.units {
+	for _, unit := range q.Units {
 		args = append(args, "--unit="+unit)
 	}
-	if q.follow {
+	if q.Follow {
 		args = append(args, "--follow")
 	}
 	return args

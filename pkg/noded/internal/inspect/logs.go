@@ -25,42 +25,33 @@ const (
 
 type entry = nodeapi.LogEntry
 
-// A query selects entries of the journal or, if it names a container, of that container.
+// A query is a request that has been checked.
 type query struct {
-	units     []string
-	container string
-	project   string   // a Compose project instead
-	services  []string // of that; empty for all
-	lines     int      // how many of the newest
-	isLong    bool     // the lines count for each container of a project, however many that makes
-	since     time.Time
-	follow    bool
+	nodeapi.LogQuery
+	lines int // how many of the newest
 }
 
 func checkQuery(request nodeapi.LogQuery) (query, error) {
-	q := query{
-		units: request.Units, container: request.Container, project: request.Project, services: request.Services,
-		lines: defaultLines, isLong: request.IsLong(), since: request.Since, follow: request.Follow,
-	}
+	q := query{LogQuery: request, lines: defaultLines}
 	for _, lines := range request.Lines { // the last counts
 		q.lines = min(lines, allLines)
 	}
-	for _, unit := range q.units {
+	for _, unit := range q.Units {
 		if err := service.CheckUnit(unit); err != nil {
 			return q, invalid("%w", err)
 		}
 	}
 	switch {
-	case q.isLong && q.project == "":
+	case q.IsLong() && q.Project == "":
 		return q, invalid("only a project has long logs")
-	case q.lines < 0 || q.lines > maxLines && !q.isLong:
+	case q.lines < 0 || q.lines > maxLines && !q.IsLong():
 		return q, invalid("a node sends 0 to %d lines, not %d", maxLines, q.lines)
-	case len(q.units) > maxUnits:
+	case len(q.Units) > maxUnits:
 		return q, invalid("a request can name %d units", maxUnits)
-	case len(q.units) > 0 && q.container+q.project != "":
+	case len(q.Units) > 0 && q.Container+q.Project != "":
 		return q, invalid("a request names units or a container, not both")
-	case strings.ContainsAny(q.container, "?#%") || strings.Count(q.container, "/") > 1 || strings.HasPrefix(q.container, "."):
-		return q, invalid("%.80q is not the name of a container", q.container)
+	case strings.ContainsAny(q.Container, "?#%") || strings.Count(q.Container, "/") > 1 || strings.HasPrefix(q.Container, "."):
+		return q, invalid("%.80q is not the name of a container", q.Container)
 	}
 	return q, nil
 }
@@ -70,21 +61,21 @@ func (s Server) logs(ctx context.Context, request nodeapi.LogQuery, out *respons
 	if err != nil {
 		return err
 	}
-	if q.container != "" {
-		q.project, q.services = workload.Node{Root: s.Root}.Replicated(ctx, q.container)
+	if q.Container != "" {
+		q.Project, q.Services = workload.Node{Root: s.Root}.Replicated(ctx, q.Container)
 	}
-	if q.project != "" {
+	if q.Project != "" {
 		return s.mergeLogs(ctx, q, out)
 	}
 	open := openJournal
-	if q.container != "" {
+	if q.Container != "" {
 		open = s.openContainerLog
 	}
 	source, err := open(ctx, q)
 	if err != nil {
 		return err
 	}
-	if err := s.copyEntries(source, q.since, out); err != nil {
+	if err := s.copyEntries(source, q.Since, out); err != nil {
 		_ = source.Close() // it reports that it was cut short
 		return err
 	}

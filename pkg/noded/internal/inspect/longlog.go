@@ -66,7 +66,7 @@ func (m *merger) entriesOf(ctx context.Context, c member, fail func(error)) iter
 	errEnough := errors.New("no more entries are wanted")
 	return func(yield func(entry) bool) {
 		marked := 0
-		err := m.readUnlocked(ctx, c, query{lines: m.query.lines, since: m.query.since}, func(e entry) error {
+		err := m.readUnlocked(ctx, c, query{lines: m.query.lines, Since: m.query.Since}, func(e entry) error {
 			isMarked := strings.Contains(e.Message, httpprobe.Mark)
 			if isMarked {
 				marked++

@@ -44,7 +44,7 @@ func (s Server) mergeLogs(ctx context.Context, q query, out *response[entry]) er
 	}
 	defer func() { _ = boxd.Close() }() // idle connections
 	m := &merger{Server: s, query: q, boxd: boxd, out: out, last: map[string]time.Time{}, open: map[string]bool{}}
-	if err := m.sendPast(ctx); err != nil || !q.follow {
+	if err := m.sendPast(ctx); err != nil || !q.Follow {
 		return err
 	}
 	return m.follow(ctx)
@@ -57,7 +57,7 @@ type member struct {
 }
 
 func (m *merger) list(ctx context.Context) (all []member, err error) {
-	filters := client.Filters{}.Add("label", "com.docker.compose.project="+m.query.project)
+	filters := client.Filters{}.Add("label", "com.docker.compose.project="+m.query.Project)
 	found, err := m.boxd.ContainerList(ctx, client.ContainerListOptions{All: true, Filters: filters})
 	if err != nil {
 		return nil, fmt.Errorf("cannot list the containers: %w", err)
@@ -72,7 +72,7 @@ func (m *merger) list(ctx context.Context) (all []member, err error) {
 }
 
 func (m *merger) isNamed(service string) bool {
-	return len(m.query.services) == 0 || slices.Contains(m.query.services, service)
+	return len(m.query.Services) == 0 || slices.Contains(m.query.Services, service)
 }
 
 // sendPast sends the newest entries of each container, and of the containers that were removed.
@@ -82,7 +82,7 @@ func (m *merger) sendPast(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	if m.query.isLong && int64(m.query.lines)*int64(len(all)) > maxLines {
+	if m.query.IsLong() && int64(m.query.lines)*int64(len(all)) > maxLines {
 		return m.streamPast(ctx, all, began)
 	}
 	var past []entry
@@ -111,7 +111,7 @@ func (m *merger) excerpt(ctx context.Context, c member, limit int) ([]entry, err
 	var excerpt httpprobe.Excerpt[entry]
 	for _, lines := range []int{limit, httpprobe.SearchedLines} {
 		excerpt = httpprobe.Excerpt[entry]{Limit: limit, Text: func(e entry) string { return e.Message }}
-		err := m.read(ctx, c, query{lines: lines, since: m.query.since}, func(e entry) error {
+		err := m.read(ctx, c, query{lines: lines, Since: m.query.Since}, func(e entry) error {
 			excerpt.Add(e)
 			return nil
 		})
@@ -143,7 +143,7 @@ func (m *merger) follow(ctx context.Context) error {
 				continue
 			}
 			m.open[c.ID], statuses[c.ID] = true, c.Status
-			q := query{lines: maxLines, since: m.last[c.ID].Add(time.Nanosecond), follow: true}
+			q := query{lines: maxLines, Since: m.last[c.ID].Add(time.Nanosecond), Follow: true}
 			readers.Go(func() {
 				if err := m.read(ctx, c, q, m.out.send); err != nil {
 					cancel(err)
@@ -172,7 +172,7 @@ func (m *merger) read(ctx context.Context, c member, q query, each func(entry) e
 
 // readUnlocked skips a container that a deploy has just removed, or that keeps no log.
 func (m *merger) readUnlocked(ctx context.Context, c member, q query, each func(entry) error) error {
-	q.container = c.Labels[condition.ServiceLabel] + "-" + c.Labels[condition.NumberLabel]
+	q.Container = c.Labels[condition.ServiceLabel] + "-" + c.Labels[condition.NumberLabel]
 	source, err := openLogOf(ctx, m.boxd, c.ID, q)
 	if errdefs.IsNotFound(err) || errdefs.IsConflict(err) || errdefs.IsNotImplemented(err) {
 		return nil
@@ -181,5 +181,5 @@ func (m *merger) readUnlocked(ctx context.Context, c member, q query, each func(
 		return err
 	}
 	defer func() { _ = source.Close() }() // it was only read
-	return readEntries(source, q.since, c.redactors, each)
+	return readEntries(source, q.Since, c.redactors, each)
 }

@@ -23,7 +23,7 @@ type shown struct {
 // removedEntries includes a service that has left the node only on request, or if its deploy has just failed.
 // After a removal, another application may have taken the project's name.
 func (m *merger) removedEntries(present shown) (entries []entry) {
-	l := projectdir.Local{Root: string(m.Root), Group: m.query.project}
+	l := projectdir.Local{Root: string(m.Root), Group: m.query.Project}
 	if !slices.Contains(projectdir.Locals(l.Root), l) {
 		return nil
 	}
@@ -41,7 +41,7 @@ func (m *merger) removedEntries(present shown) (entries []entry) {
 		ofFailure := m.newestOf(service, failed, m.query.lines)
 		entries = append(entries, ofFailure...)
 		isAssigned := slices.ContainsFunc(assignment.Services, func(s project.Assigned) bool { return s.Name == service })
-		if isAssigned || len(m.query.services) > 0 {
+		if isAssigned || len(m.query.Services) > 0 {
 			entries = append(entries, m.newestOf(service, earlier, m.query.lines-present.lines[service]-len(ofFailure))...)
 		}
 	}
@@ -90,7 +90,7 @@ func (m *merger) newestOf(service string, containers []servicelog.Removed, limit
 		}
 		for _, line := range c.Lines {
 			e := parseContainerLine(source, strings.TrimSuffix(line, "\n"))
-			if !e.Time.Before(m.query.since) {
+			if !e.Time.Before(m.query.Since) {
 				entries = append(entries, e)
 			}
 		}

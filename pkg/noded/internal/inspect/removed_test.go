@@ -35,7 +35,7 @@ func TestWhichLinesOfRemovedContainersAreShown(t *testing.T) {
 		require.NoError(t, os.Chtimes(files[0], time.Time{}, time.Unix(now, 0)))
 	}
 	show := func(q query, present shown) string {
-		q.project = "shop"
+		q.Project = "shop"
 		entries := (&merger{Server: Server{Root: root}, query: q}).removedEntries(present)
 		sortByTime(entries)
 		var messages []string
@@ -54,9 +54,9 @@ func TestWhichLinesOfRemovedContainersAreShown(t *testing.T) {
 	require.Empty(t, show(query{lines: 4}, having(4)))
 	require.Empty(t, show(query{}, having(0)))
 	require.Equal(t, "a1 a2 b1 b2", show(query{lines: maxLines}, having(maxLines)))
-	require.Equal(t, "a2 b1 b2", show(query{lines: maxLines, since: time.Unix(2, 0)}, having(0)))
+	require.Equal(t, "a2 b1 b2", show(query{lines: maxLines, Since: time.Unix(2, 0)}, having(0)))
 	require.Equal(t, "a1 a2", show(query{lines: 100}, shown{ids: map[string]bool{"b": true}}))
-	require.Equal(t, "[redacted]", show(query{lines: 100, services: []string{"gone"}}, having(0)))
+	require.Equal(t, "[redacted]", show(query{lines: 100, Services: []string{"gone"}}, having(0)))
 
 	t.Log("the lines of a failed deploy have a limit of their own, until the next change")
 	remove("web", "c", true, "c1", "c2")

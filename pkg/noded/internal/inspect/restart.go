@@ -2,6 +2,7 @@ package inspect
 
 import (
 	"context"
+	"encoding/json"
 	"slices"
 	"strings"
 
@@ -9,6 +10,7 @@ import (
 	"github.com/corebox-os/corebox/pkg/app/node/workload"
 	"github.com/corebox-os/corebox/pkg/box/projectdir"
 	"github.com/corebox-os/corebox/pkg/model/project"
+	"github.com/corebox-os/corebox/pkg/update/gate"
 )
 
 type step = nodeapi.Step
@@ -60,4 +62,24 @@ func (s Server) reboot(ctx context.Context, _ none, out *response[step]) error {
 		return err
 	}
 	return workload.Node{Root: s.Root}.Reboot(ctx, func() error { return out.send(step{State: "rebooting"}) })
+}
+
+// baseline and passGate let `nodectl reboot` use the health gate of an update.
+func (s Server) baseline(ctx context.Context, _ none) (nodeapi.Baseline, error) {
+	b, err := gate.At(string(s.Root)).Capture(ctx)
+	if err != nil {
+		return nil, err
+	}
+	return json.Marshal(b)
+}
+
+func (s Server) passGate(ctx context.Context, q nodeapi.Payload[nodeapi.Baseline]) (v nodeapi.GateVerdict, err error) {
+	var b gate.Baseline
+	if err := json.Unmarshal(q.Body, &b); err != nil {
+		return v, invalid("cannot read the baseline: %v", err)
+	}
+	if err := gate.At(string(s.Root)).Compare(ctx, b); err != nil {
+		v.Problem = err.Error()
+	}
+	return v, nil
 }
