@@ -1,10 +1,13 @@
 package sftpserver
 
 import (
+	"bytes"
+	"io"
 	"net"
 	"os"
 	"path/filepath"
 	"testing"
+	"time"
 
 	"github.com/pkg/sftp"
 	"github.com/stretchr/testify/require"
@@ -77,4 +80,73 @@ func TestAPathIsResolvedAsByTheKernel(t *testing.T) {
 		require.NoError(t, err)
 		require.Equal(t, want, resolved)
 	}
+}
+
+// exchange sends requests to a new session, and returns the codes of the responses that are a status.
+func exchange(t *testing.T, options sftpoptions.Options, requests ...body) (codes []uint32) {
+	var in body
+	for _, r := range requests {
+		in = in.string(string(r))
+	}
+	var out bytes.Buffer
+	options.Umask = -1
+	require.NoError(t, Session{Options: options, In: bytes.NewReader(in), Out: &out, Err: io.Discard}.Serve())
+	for responses := (decoder{rest: out.Bytes()}); len(responses.rest) > 0; {
+		if packet := responses.bytes(); packet[0] == typeStatus {
+			codes = append(codes, (&decoder{rest: packet[5:]}).uint32())
+		}
+	}
+	return codes
+}
+
+func packet(kind byte) body { return body{kind}.uint32(1) }
+
+func TestAHandleKeepsItsFileAfterARename(t *testing.T) {
+	t.Chdir(t.TempDir())
+	require.NoError(t, os.WriteFile("log", nil, 0o600))
+	require.NoError(t, os.WriteFile("next", nil, 0o600))
+	codes := exchange(t, sftpoptions.Options{},
+		packet(3).string("log").uint32(3).uint32(0),
+		packet(18).string("next").string("log"),
+		packet(18).string("log").string("log.1"),
+		packet(18).string("next").string("log"),
+		packet(10).string("1").uint32(hasTimes).uint32(5).uint32(6))
+	require.Equal(t, []uint32{4, 0, 0, 0}, codes, "only the rename onto an existing file fails")
+	for name, isSet := range map[string]bool{"log.1": true, "log": false} {
+		info, err := os.Stat(name)
+		require.NoError(t, err)
+		require.Equal(t, isSet, info.ModTime().Equal(time.Unix(6, 0)), name)
+	}
+}
+
+// FuzzReadOnly gives a session with an open file one more request.
+func FuzzReadOnly(f *testing.F) {
+	for _, flags := range []uint32{2, 8, 16} {
+		f.Add([]byte(packet(3).string("a").uint32(flags | 1).uint32(0)))
+	}
+	for _, o := range operations() {
+		start := packet(o.kind)
+		if o.version != "" {
+			start = packet(typeExtended).string(o.name + extensionSuffix)
+		}
+		f.Add([]byte(start))
+		f.Add(bytes.Clone(start.string("a").string("b")))
+		f.Add(bytes.Clone(start.string("a").uint32(hasMode).uint32(0)))
+		f.Add(bytes.Clone(start.string("1").uint32(hasMode).uint32(0)))
+	}
+	dir := f.TempDir()
+	require.NoError(f, os.WriteFile(dir+"/a", []byte("kept"), 0o600))
+	f.Fuzz(func(t *testing.T, request []byte) {
+		if len(request) < 5 || len(request) > maxPacket || bytes.ContainsAny(request, "/~") { // it stays in its directory
+			return
+		}
+		exchange(t, sftpoptions.Options{ReadOnly: true, Directory: dir}, packet(3).string("a").uint32(1).uint32(0), request)
+		entries, err := os.ReadDir(dir)
+		require.NoError(t, err)
+		require.Len(t, entries, 1)
+		info, err := entries[0].Info()
+		require.NoError(t, err)
+		require.Equal(t, os.FileMode(0o600), info.Mode())
+		requireText(t, dir+"/a", "kept")
+	})
 }
