@@ -174,9 +174,10 @@ func (t Tasks) Unit(group, service string) string { return t.Kind() + "-" + grou
 
 // WithBackupOf returns a copy of the service that has the backups of another, which may have none.
 func (s Service) WithBackupOf(other Service) Service {
-	if !s.IsStopped() {
-		other = other.Start()
+	if s.IsStopped() { // its next start must get those backups too
+		return s.Start().WithBackupOf(other).Stop()
 	}
+	other = other.Start()
 	theirs := other.DeclaredTasks
 	if s.DeclaredTasks.Backup != nil {
 		s.Images = s.Images[:len(s.Images)-1]

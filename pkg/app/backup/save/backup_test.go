@@ -81,6 +81,20 @@ func TestASnapshotOpensNoOtherRepository(t *testing.T) {
 	require.Equal(t, []string{"dump"}, s.Tasks().Backup.Dump)
 }
 
+func TestAStoppedServiceOpensNoOtherRepository(t *testing.T) {
+	running := projecttest.WithBackup(project.Service{Definition: project.Definition{}}, project.Backup{Repository: "rest:canary"})
+	running.Images = []project.Image{{Name: "app"}, {Name: "restic"}}
+	stopped := running.Stop()
+	saved := withoutRepository(stopped)
+	require.NotContains(t, string(spec.Encode(saved)), "canary")
+	require.Equal(t, "rest:canary", stopped.Start().Tasks().Backup.Repository, "the original must not change")
+
+	restored := saved.WithBackupOf(running)
+	require.True(t, restored.IsStopped())
+	require.Equal(t, running.Images, restored.Images)
+	require.Equal(t, "rest:canary", restored.Start().Tasks().Backup.Repository)
+}
+
 func TestABackupWithoutAScheduleHasTime(t *testing.T) {
 	require.Greater(t, limitOf(project.Tasks{Backup: &project.Backup{}}, time.Now()).left, 30*time.Minute)
 }

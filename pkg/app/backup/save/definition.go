@@ -77,6 +77,10 @@ func withoutRepository(s project.Service) project.Service {
 		return s
 	}
 	s.DeclaredTasks.Backup = &project.Backup{Dump: b.Dump, Restore: b.Restore}
+	if s.IsStopped() && s.BeforeStop.Tasks.Backup != nil {
+		s.BeforeStop = new(*s.BeforeStop)
+		s.BeforeStop.Tasks.Backup = s.DeclaredTasks.Backup
+	}
 	hidden := s.Hidden
 	s.Hidden = nil
 	rest := string(spec.Encode(s))
