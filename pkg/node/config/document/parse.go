@@ -3,6 +3,7 @@ package document
 import (
 	"bytes"
 	"encoding/binary"
+	"encoding/json"
 	"slices"
 	"unicode/utf16"
 	"unicode/utf8"
@@ -46,7 +47,8 @@ func (p *parser) document() *Node {
 		i += size
 	}
 	parse := p.yaml
-	if bytes.HasPrefix(bytes.TrimSpace(text), []byte("{")) {
+	mayBeFlowStyle := p.lastWins && !json.Valid(text) // cloud-init reads every file as YAML
+	if bytes.HasPrefix(bytes.TrimSpace(text), []byte("{")) && !mayBeFlowStyle {
 		parse = p.json
 	}
 	if root := parse(); !p.stopped {
