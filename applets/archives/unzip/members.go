@@ -3,6 +3,7 @@ package unzip
 import (
 	"archive/zip"
 	"errors"
+	"io/fs"
 	"slices"
 	"strings"
 	"time"
@@ -37,6 +38,9 @@ func withMembers(operands, excluded []string, use func([]*zip.File) error) error
 		return cli.Usagef("expected a zip file")
 	}
 	r, err := zip.OpenReader(operands[0])
+	if errors.Is(err, fs.ErrNotExist) { // Info-ZIP lets the suffix be left out
+		r, err = zip.OpenReader(operands[0] + ".zip")
+	}
 	if err != nil {
 		return cli.ExitWith(exitNoArchive, cli.Cannot("read", operands[0], err))
 	}

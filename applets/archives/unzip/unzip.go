@@ -21,7 +21,9 @@ import (
 )
 
 // Exit codes of Info-ZIP's unzip.
-const exitNoArchive, exitNoMatch = 9, 11
+const exitError, exitNoArchive, exitNoMatch = 2, 9, 11
+
+var errExists = errors.New("it exists; pass -o to replace it, or -n to keep it")
 
 type tool struct {
 	call                                     *cli.Call
@@ -77,14 +79,23 @@ func (t *tool) run(members []*zip.File) (err error) {
 		if err := t.into.Open(t.dir); err != nil {
 			return cli.Cannot("enter", t.dir, err)
 		}
-		defer func() { err = errors.Join(err, t.into.Close()) }()
+		defer func() {
+			if closeErr := t.into.Close(); closeErr != nil {
+				err = cli.ExitWith(exitError, closeErr)
+			}
+		}()
 	}
+	var result error
 	for _, member := range members {
-		if err := t.take(member); err != nil {
+		err := t.take(member)
+		if err != nil {
 			t.call.Warn(cli.Cannot("extract", member.Name, err))
 		}
+		if err != nil && !errors.Is(err, errExists) { // scripts take 1 for a mere warning
+			result = cli.Exit(exitError)
+		}
 	}
-	return nil
+	return result
 }
 
 func (t *tool) take(member *zip.File) error {
@@ -140,7 +151,7 @@ func (t *tool) write(member *zip.File, content io.Reader) error {
 	}
 	err = t.into.Add(h, content)
 	if errors.Is(err, fs.ErrExist) {
-		return errors.New("it exists; pass -o to replace it, or -n to keep it")
+		return errExists
 	}
 	return err
 }

@@ -16,7 +16,7 @@ const attribute, defaultAttribute = "system.posix_acl_access", "system.posix_acl
 // Main changes the entries for named users and groups.
 func Main(c *cli.Call) error {
 	var edits []edit
-	removesAll := false
+	removesAll, editsBeforeRemoval := false, 0
 	collect := func(removes bool) func(string) error {
 		return func(list string) error {
 			for text := range strings.SplitSeq(list, ",") {
@@ -25,6 +25,9 @@ func Main(c *cli.Call) error {
 					return err
 				}
 				edits = append(edits, e)
+				if !removesAll {
+					editsBeforeRemoval++
+				}
 			}
 			return nil
 		}
@@ -32,10 +35,13 @@ func Main(c *cli.Call) error {
 	o := c.Options("FILE...", "setfacl -m u:backup:r /etc/app/key\nsetfacl -x u:backup /etc/app/key")
 	o.Func(collect(false), 'm', "modify", "ENTRY,...", "set entries of the form u:USER:rwX or g:GROUP:rwX")
 	o.Func(collect(true), 'x', "remove", "ENTRY,...", "remove entries of the form u:USER or g:GROUP")
-	o.Flag(&removesAll, 'b', "remove-all", "first remove all such entries, and the default ACL of a directory")
+	o.Flag(&removesAll, 'b', "remove-all", "remove all such entries, and the default ACL of a directory")
 	files, err := o.Parse()
 	if err != nil {
 		return err
+	}
+	if removesAll {
+		edits = edits[editsBeforeRemoval:]
 	}
 	if len(edits) == 0 && !removesAll || len(files) == 0 {
 		return cli.Usagef("expected -m, -x or -b, and a file")

@@ -21,7 +21,7 @@ func (t *tool) prepareSkeleton(given string, user types.PasswdUser) (fill func()
 		return nil, cli.Usagef("-k needs -m")
 	}
 	skeleton := filepath.Join(t.root, cmp.Or(given, "/etc/skel"))
-	if given != "" && !filepath.IsAbs(given) {
+	if given == os.DevNull || given != "" && !filepath.IsAbs(given) {
 		skeleton = given
 	}
 	info, err := os.Stat(skeleton)
