@@ -20,9 +20,9 @@ import (
 type facts nodeapi.UpgradeFacts
 
 // isTooOld goes by what a node can do, because owners number their own builds.
-// A node without a status gets the benefit of the doubt, because an upgrade may be what repairs the store.
+// A node without a readable status gets the benefit of the doubt, because an upgrade may be what repairs the store.
 func (f facts) isTooOld(status *registry.Status) bool {
-	return !f.TakesDeltas || status != nil && status.Compose < project.BaseAbility
+	return !f.TakesDeltas || status != nil && status.Compose != 0 && status.Compose < project.BaseAbility
 }
 
 // hasOtherRoot reports whether the node is known to run another build than that of a slot.

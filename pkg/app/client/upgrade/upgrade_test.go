@@ -203,7 +203,8 @@ func TestAnOldNodeGoesByWayOfThePreviousRelease(t *testing.T) {
 
 	ownNumber := &scripted{states: []facts{running("0.1")}, stored: &registry.Status{Version: "0.1", Compose: 8}}
 	ofAPublisher := &scripted{states: []facts{running("1", func(f *facts) { f.Publisher = true })}, stored: of080}
-	require.NoError(t, Run(t.Context(), []Node{ownNumber, ofAPublisher}, Options{Source: sourceOf2(t), DryRun: true, Say: func(string) {}}))
+	unreadable := &scripted{states: []facts{running("1")}, stored: registry.Unreadable()}
+	require.NoError(t, Run(t.Context(), []Node{ownNumber, ofAPublisher, unreadable}, Options{Source: sourceOf2(t), DryRun: true, Say: func(string) {}}))
 }
 
 func TestANodeThatHasBegun(t *testing.T) {
