@@ -188,5 +188,5 @@ func (n Node) hasTurnIn(group string) bool {
 // hasChanged reports whether a node has confirmed a turn towards the latest revision, which gives it something else than the stable one.
 func (n Node) hasChanged(group string, r Rollout) bool {
 	target := r.Target.For(n.Labels)
-	return n.Progress != nil && target != r.Stable.For(n.Labels) && n.Progress.Held[group].Document == target.Document
+	return n.Progress != nil && target != r.Stable.For(n.Labels) && n.Progress.Held[group].IsOf(target.Document)
 }

@@ -11,7 +11,7 @@ import (
 // sharesNode reports whether a node's next turn in a group could run beside those of other projects.
 func (d decider) sharesNode(group string, n Node) bool {
 	isConfig := func(a project.AssignmentRef) bool {
-		return !a.IsZero() && a == project.AssignmentRef{Document: a.Document}
+		return a.IsDrifted || !a.IsZero() && a == project.AssignmentRef{Document: a.Document}
 	}
 	return n.Online && !isConfig(n.Progress.Held[group]) && !isConfig(d.Rollouts[group].Goal().For(n.Labels))
 }

@@ -27,6 +27,14 @@ func (t Turn) MarshalJSON() ([]byte, error) { return codec.Turn.Encode(plainTurn
 // UnmarshalJSON undoes MarshalJSON.
 func (t *Turn) UnmarshalJSON(text []byte) error { return codec.Turn.Decode(text, (*plainTurn)(t)) }
 
+type plainHistory History
+
+// MarshalJSON returns the stored form.
+func (h History) MarshalJSON() ([]byte, error) { return codec.History.Encode(plainHistory(h)) }
+
+// UnmarshalJSON undoes MarshalJSON.
+func (h *History) UnmarshalJSON(b []byte) error { return codec.History.Decode(b, (*plainHistory)(h)) }
+
 // HasUnknownKeys reports whether a later release has written something that this one cannot check.
 func (r Revision) HasUnknownKeys() bool {
 	inService := slices.ContainsFunc(r.Services, func(p project.Placement) bool { return len(p.Unknown) > 0 })

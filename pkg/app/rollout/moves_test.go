@@ -380,7 +380,7 @@ func TestANodeThatMissedAMoveIsBarredUntilItHasStopped(t *testing.T) {
 	s.deploy(1, database("b"), web("ab"))
 	s.play("ok b; ok b", "done a:v1+3 b:v2+3")
 	s.play("on a", "done a:v1+3>v2+0+web..! b:v2+3")
-	require.Equal(t, project.Bars{"v": {Held: "v1", Stop: "v2+0+web.."}}, s.known.Bars["a"])
+	require.Equal(t, project.Bars{"v": {Held: []string{"v1"}, Stop: []project.AssignmentRef{project.ParseAssignmentRef("v2+0+web..")}}}, s.known.Bars["a"])
 	s.play("ok a; ok a", "done a:v2+2 b:v2+3")
 	require.Empty(t, s.known.Bars["a"])
 }

@@ -33,8 +33,9 @@ func (s State) NextKnowing(known stage.Known) (step Step, bars project.Bars, due
 		}
 		groups = append(groups, name)
 	}
+	isSameBar := func(a, b project.Bar) bool { return slices.Equal(a.Held, b.Held) && slices.Equal(a.Stop, b.Stop) }
 	for _, n := range s.Nodes { // BEFORE any turn starts a successor
-		if bars := d.bars(n, groups); !maps.Equal(bars, known.Bars[n.Name]) {
+		if bars := d.bars(n, groups); !maps.EqualFunc(bars, known.Bars[n.Name], isSameBar) {
 			return Step{Node: n.Name}, bars, true
 		}
 	}
@@ -98,11 +99,9 @@ func (s decider) advance(name string) (Rollout, bool) {
 		r.IsTransaction = true
 		return r, true
 	}
-	canRevert := r.Phase == Rolling && r.Earlier[r.Target.Number] != writing
+	canRevert := r.Phase == Rolling && r.History.Written != r.Target.Number
 	if canRevert && len(r.Stable.Services) > 0 && s.plan(name).Wrote(s.pausedBefore(name)...) {
-		earlier := map[int]Phase{r.Target.Number: writing}
-		maps.Copy(earlier, r.Earlier)
-		r.Earlier = earlier
+		r.History.Written = r.Target.Number
 		return r, true
 	}
 	if f, failed := s.stranded(name); failed && r.Phase == Rolling {
@@ -135,9 +134,8 @@ func (s decider) advance(name string) (Rollout, bool) {
 	case r.Phase == Reverting:
 		r.Phase = Reverted
 	case tried:
-		r.Phase, r.Stable, r.Earlier = Done, r.Target, maps.Clone(r.Earlier)
+		r.Phase, r.Stable, r.History.Written = Done, r.Target, 0
 		r.Batch, r.Ailing = Batch{}, nil
-		delete(r.Earlier, r.Target.Number)
 	default:
 		return r, false
 	}
@@ -146,23 +144,23 @@ func (s decider) advance(name string) (Rollout, bool) {
 
 // begin returns the rollout of a group's latest revision.
 func (r Rollout) begin(group Group) Rollout {
-	next := Rollout{Target: group.Latest(), Phase: Rolling, Earlier: map[int]Phase{}} // Unknown is about the last target, and ends with it
+	next := Rollout{Target: group.Latest(), Phase: Rolling, History: History{Earlier: map[int]Phase{}}} // Unknown is about the last target, and ends with it
 	if next.Target.continues(r) {
 		next.Batch = r.Batch
 	}
 	for _, earlier := range group.Revisions[:len(group.Revisions)-1] {
-		phase := r.Earlier[earlier.Number]
+		phase := r.History.Earlier[earlier.Number]
 		switch {
 		case earlier.Is(r.Target) && r.goesBack():
 			phase = Reverted
 		case earlier.Is(r.Target) && r.Phase == Done:
 			phase = Done
-		case phase == writing, earlier.Is(r.Target) && r.Phase == Paused:
+		case earlier.Number == r.History.Written, earlier.Is(r.Target) && r.Phase == Paused:
 			phase = Paused
 		case phase == "":
 			phase = Superseded
 		}
-		next.Earlier[earlier.Number] = phase
+		next.History.Earlier[earlier.Number] = phase
 		if earlier.Is(r.Stable) {
 			next.Stable = earlier
 		}

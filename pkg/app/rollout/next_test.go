@@ -290,3 +290,9 @@ func TestARevisionThatNeedsALaterReleaseWaits(t *testing.T) {
 	f.coordinate()
 	require.NotNil(t, f.Nodes[0].Progress.Turn, "a key that needs nothing holds nothing up")
 }
+
+func TestADriftedConfigHasItsNodeToItself(t *testing.T) {
+	n := Node{Online: true, Progress: &Progress{Held: map[string]project.AssignmentRef{"v": {IsDrifted: true}}}}
+	require.False(t, decider{}.sharesNode("v", n))
+	require.Equal(t, -1, Rollout{}.number(n.Progress.Held["v"]), "it has no known revision")
+}

@@ -130,7 +130,7 @@ func (d decider) bars(n Node, groups []string) project.Bars {
 		if !barred && !d.displacedWhileDown(group, n) {
 			continue
 		}
-		if bar := d.plan(group).Bar(d.node(group, n)); bar != (project.Bar{}) {
+		if bar := d.plan(group).Bar(d.node(group, n)); len(bar.Stop) > 0 {
 			bars[group] = bar
 		}
 	}
@@ -152,7 +152,7 @@ func (d decider) pausedBefore(group string) []stage.Revision { return d.sinceSta
 func (d decider) sinceStable(group string, phases ...Phase) (between []stage.Revision) {
 	r := d.Rollouts[group]
 	for _, old := range d.Groups[group].Revisions {
-		if old.Number > r.Stable.Number && slices.Contains(phases, r.Earlier[old.Number]) {
+		if old.Number > r.Stable.Number && slices.Contains(phases, r.History.Earlier[old.Number]) {
 			between = append(between, d.revision(old))
 		}
 	}
@@ -164,7 +164,7 @@ func (d decider) halt(group string, f Failure) Rollout {
 	r := d.Rollouts[group]
 	r.Phase, r.Failure = Reverting, &f
 	r.Batch, r.Ailing = Batch{}, nil
-	if r.Earlier[r.Target.Number] != writing || d.plan(group).HasGoneBack(d.pausedBefore(group)...) {
+	if r.History.Written != r.Target.Number || d.plan(group).HasGoneBack(d.pausedBefore(group)...) {
 		note, mustPause := d.whatStays(group)
 		f.Reason += note
 		if mustPause {

@@ -95,7 +95,7 @@ func (r Rollout) number(held project.AssignmentRef) int {
 		return 0
 	}
 	for _, revision := range []Revision{r.Goal(), r.Stable, r.Target} {
-		if revision.Digest == held.Document {
+		if held.IsOf(revision.Digest) {
 			return revision.Number
 		}
 	}

@@ -100,18 +100,24 @@ const (
 	Reverted   Phase = "reverted"
 	Superseded Phase = "superseded" // by the next revision, before it was done
 	Paused     Phase = "paused"     // a revert would abandon what a service has written, so the nodes stay as they are
-
-	// writing is in Earlier under the number of a Target that can no longer be reverted.
-	writing Phase = "writing"
 )
+
+// A History is what a rollout remembers about revisions, by their numbers.
+type History struct {
+	Earlier map[int]Phase `json:"earlier,omitempty"` // how those before the target ended
+	Written int           `json:"written,omitempty"` // the target, once it can no longer be reverted
+}
+
+// IsZero reports whether there is nothing to store.
+func (h History) IsZero() bool { return len(h.Earlier) == 0 && h.Written == 0 }
 
 // A Rollout is the state of a group. Only the coordinator writes it.
 type Rollout struct {
-	Target  Revision      `json:"target"` // the latest revision
-	Stable  Revision      `json:"stable"` // the last that was done
-	Phase   Phase         `json:"phase"`
-	Failure *Failure      `json:"failure,omitempty"` // what halted Target
-	Earlier map[int]Phase `json:"earlier,omitempty"` // how the revisions before Target ended
+	Target  Revision `json:"target"` // the latest revision
+	Stable  Revision `json:"stable"` // the last that was done
+	Phase   Phase    `json:"phase"`
+	Failure *Failure `json:"failure,omitempty"` // what halted Target
+	History History  `json:"earlier,omitzero"`
 	// Batch is that of Target, while it is Rolling with a strategy that has batches.
 	Batch Batch `json:"batch,omitzero"`
 	// Ailing has, by node, what has stopped working since Target began to roll out. It is only for readers.

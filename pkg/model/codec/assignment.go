@@ -12,17 +12,21 @@ import (
 //	DOCUMENT+SERVICES                some services of an application
 //	DOCUMENT+SERVICES+KEPT           a step towards those
 //	DOCUMENT+0+KEPT+FETCHES          a step that only stops services and fetches images
+//	drifted                          a config that the node is to apply again
 type Ref[Set ~uint64] struct {
-	Document string
-	Services Set
-	Partial  bool
-	Kept     string
-	Fetches  Set
+	Document  string
+	Services  Set
+	Partial   bool
+	Kept      string
+	Fetches   Set
+	IsDrifted bool
 }
 
 // Encode returns the stored form.
 func (r Ref[Set]) Encode() string {
 	switch {
+	case r.IsDrifted:
+		return "drifted"
 	case r.Fetches != 0:
 		return fmt.Sprintf("%s+0+%s+%x", r.Document, r.Kept, uint64(r.Fetches))
 	case r.Partial:
@@ -35,6 +39,9 @@ func (r Ref[Set]) Encode() string {
 
 // DecodeRef undoes Encode.
 func DecodeRef[Set ~uint64](text string) Ref[Set] {
+	if text == "drifted" {
+		return Ref[Set]{IsDrifted: true}
+	}
 	document, rest, _ := strings.Cut(text, "+")
 	digits, kept, partial := strings.Cut(rest, "+")
 	services, err := strconv.ParseUint(digits, 16, 64)
@@ -43,5 +50,5 @@ func DecodeRef[Set ~uint64](text string) Ref[Set] {
 	}
 	kept, digits, _ = strings.Cut(kept, "+")
 	fetches, _ := strconv.ParseUint(digits, 16, 64) // most have none
-	return Ref[Set]{document, Set(services), partial, kept, Set(fetches)}
+	return Ref[Set]{document, Set(services), partial, kept, Set(fetches), false}
 }

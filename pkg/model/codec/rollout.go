@@ -1,6 +1,10 @@
 package codec
 
-import "time"
+import (
+	"strconv"
+	"strings"
+	"time"
+)
 
 // Revision is the format of rollout.Revision. A strategy that has only "parallel" is stored as that key of the revision.
 // Beside any other strategy that key is 0, for which a coordinator that knows no strategies gives no node a turn.
@@ -42,4 +46,41 @@ func loadTurn(turn *object) {
 		turn.set("timeout", timeout-transactionTime)
 		turn.set("transaction", true)
 	}
+}
+
+// History is the format of rollout.History. It is stored as phases by number, where the revision in "written" has the phase "writing".
+var History = Format{store: storeHistory, load: loadHistory}
+
+func storeHistory(h *object) {
+	written := h.get[int]("written")
+	h.members = h.get[object]("earlier").members
+	if written != 0 {
+		h.set(strconv.Itoa(written), "writing")
+	}
+	h.sort()
+}
+
+func loadHistory(h *object) {
+	written := 0
+	for _, m := range h.members {
+		if number, _ := strconv.Atoi(m.key); h.get[string](m.key) == "writing" {
+			written = max(written, number)
+		}
+	}
+	h.delete(strconv.Itoa(written))
+	h.set("earlier", h.clone())
+	h.set("written", written)
+}
+
+// Bar is the format of project.Bar. Each list is stored as one string, with spaces between its items.
+var Bar = Format{store: storeBar, load: loadBar}
+
+func storeBar(b *object) {
+	b.set("held", strings.Join(b.get[[]string]("held"), " "))
+	b.set("stop", strings.Join(b.get[[]string]("stop"), " "))
+}
+
+func loadBar(b *object) {
+	b.set("held", strings.Split(b.get[string]("held"), " ")) // "" is an item, for a node that has no document
+	b.set("stop", strings.Fields(b.get[string]("stop")))
 }

@@ -63,3 +63,24 @@ func TestAStoredProgressHasItsAssignmentsInFields(t *testing.T) {
 	require.False(t, p.Held["stopping"].Keeps("22222222222222222222222222222222"))
 	require.Zero(t, p.Turn.Moves["gone"].Assignment)
 }
+
+func TestDriftWritesAndBarsAreFields(t *testing.T) {
+	requireForms(t, `{"held":{"base":"drifted"}}`, rollout.Progress{Held: map[string]project.AssignmentRef{"base": {IsDrifted: true}}})
+	require.False(t, project.AssignmentRef{IsDrifted: true}.IsOf(""), "it has not left the group")
+
+	earlier := map[int]rollout.Phase{9: rollout.Done, 10: rollout.Paused}
+	requireForms(t, `{"10":"paused","11":"writing","9":"done"}`, rollout.History{Earlier: earlier, Written: 11})
+	requireForms(t, `{"10":"paused","9":"done"}`, rollout.History{Earlier: earlier})
+	requireForms(t, `{"2":"writing"}`, rollout.History{Earlier: map[int]rollout.Phase{}, Written: 2})
+	require.NotContains(t, string(encoded(t, rollout.Rollout{History: rollout.History{Earlier: map[int]rollout.Phase{}}})), "earlier")
+
+	stops := []project.AssignmentRef{project.StopAllBut("c", nil), project.StopAllBut("d", []string{"1", "2"})}
+	requireForms(t, `{"held":"a b","stop":"c+0+ d+0+1,2"}`, project.Bar{Held: []string{"a", "b"}, Stop: stops})
+	requireForms(t, `{"held":" a","stop":"c+0+"}`, project.Bar{Held: []string{"", "a"}, Stop: stops[:1]})
+}
+
+func requireForms[T any](t *testing.T, stored string, value T) {
+	t.Helper()
+	require.Equal(t, stored, string(encoded(t, value)))
+	require.Equal(t, value, decoded[T](t, encoded(t, value)))
+}

@@ -72,3 +72,11 @@ func (r OutlineReply) MarshalJSON() ([]byte, error) { return codec.OutlineReply.
 func (r *OutlineReply) UnmarshalJSON(text []byte) error {
 	return codec.OutlineReply.Decode(text, (*plainReply)(r))
 }
+
+type plainBar Bar
+
+// MarshalJSON returns the stored form.
+func (b Bar) MarshalJSON() ([]byte, error) { return codec.Bar.Encode(plainBar(b)) }
+
+// UnmarshalJSON undoes MarshalJSON.
+func (b *Bar) UnmarshalJSON(text []byte) error { return codec.Bar.Decode(text, (*plainBar)(b)) }

@@ -66,7 +66,13 @@ type AssignmentRef struct {
 	Kept string
 	// Fetches are the services whose images such an assignment gets first, for a later turn.
 	Fetches Set
+	// IsDrifted says that the node has a config, and is to apply it again. The other fields are then empty. That is the goal
+	// of no rollout, so the node gets a turn like one that catches up. Whatever the outcome, the end of a turn replaces it.
+	IsDrifted bool
 }
+
+// IsOf reports whether the node has a document or, for "", has none.
+func (s AssignmentRef) IsOf(document string) bool { return s.Document == document && !s.IsDrifted }
 
 // shortID is enough of a definition's ID to tell it from the others of its group.
 func shortID(id string) string { return id[:min(len(id), 12)] }

@@ -20,11 +20,11 @@ func TestEachSuccessfulUpdateArrivesOnce(t *testing.T) {
 	f := newFixture(t)
 	f.put(notifyconf.Key, encode(notifyconf.Settings{Webhook: f.url, Template: notifyconf.Placeholder, Delay: notifyconf.DefaultDelay}))
 	var group rollout.Group
-	state := rollout.Rollout{Earlier: map[int]rollout.Phase{}}
+	state := rollout.Rollout{History: rollout.History{Earlier: map[int]rollout.Phase{}}}
 	store := func(author string, phase rollout.Phase, age time.Duration) {
 		r := rollout.Revision{Number: len(group.Revisions) + 1, Author: author, Note: "new image for web", Time: f.now.Add(-age)}
 		group.Revisions = append(group.Revisions, r)
-		state.Earlier[state.Target.Number] = state.Phase
+		state.History.Earlier[state.Target.Number] = state.Phase
 		state.Target, state.Phase = r, phase
 		if phase == rollout.Done {
 			state.Stable = r

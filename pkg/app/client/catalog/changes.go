@@ -43,7 +43,7 @@ func (c *Catalog) PastRevisions(ctx context.Context, name string) ([]PastRevisio
 	var before plan.State
 	isBeforeKnown := len(group.Revisions) > 0 && group.Revisions[0].Number == 1 // the history forgets its oldest revisions
 	for _, r := range group.Revisions {
-		past := PastRevision{Revision: r, Phase: cmp.Or(state.Earlier[r.Number], "pending")}
+		past := PastRevision{Revision: r, Phase: cmp.Or(state.History.Earlier[r.Number], "pending")}
 		if r.Is(state.Target) {
 			past.Phase = state.Phase
 		}

@@ -40,7 +40,7 @@ func (c *Catalog) lastDeployed(name string) rollout.Revision {
 		return inEffect
 	}
 	for _, r := range slices.Backward(c.Groups[name].Revisions) {
-		if r.Digest != "" && r.Number < inEffect.Number && c.Rollouts[name].Earlier[r.Number] != rollout.Reverted {
+		if r.Digest != "" && r.Number < inEffect.Number && c.Rollouts[name].History.Earlier[r.Number] != rollout.Reverted {
 			return r
 		}
 	}

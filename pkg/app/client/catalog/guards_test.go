@@ -65,7 +65,7 @@ func TestWhichRevisionKnowsBestWhereTheDataIs(t *testing.T) {
 		"all were done":            {rollout: rollout.Rollout{Target: all[2]}, winners: "233"},
 		"the last has not begun":   {rollout: rollout.Rollout{Target: all[1]}, winners: "233"},
 		"the last was reverted":    {rollout: rollout.Rollout{Target: all[2], Stable: all[0], Phase: rollout.Reverted}, winners: "112"},
-		"the second was reverted":  {rollout: rollout.Rollout{Target: all[2], Earlier: map[int]rollout.Phase{2: rollout.Reverted}}, winners: "133"},
+		"the second was reverted":  {rollout: rollout.Rollout{Target: all[2], History: rollout.History{Earlier: map[int]rollout.Phase{2: rollout.Reverted}}}, winners: "133"},
 		"the group was deleted":    {rollout: rollout.Rollout{Target: deletion}, later: []rollout.Revision{deletion}, winners: "233"},
 		"paused after db has run":  {rollout: rollout.Rollout{Target: all[2], Stable: all[1], Phase: rollout.Paused}, winners: "233"},
 		"paused before db has run": {rollout: rollout.Rollout{Target: all[2], Stable: other, Phase: rollout.Paused}, winners: "233", unguarded: true},

@@ -40,7 +40,7 @@ func (c *Catalog) Rollback(ctx context.Context, name string, number int) (Draft,
 			return Draft{}, fmt.Errorf("revision %d of %s is %s already; name a revision with --to", r.Target.Number, c.Words.Subject(name), r.Phase)
 		}
 		for _, earlier := range group.Revisions {
-			completed := earlier.Is(r.Stable) || r.Earlier[earlier.Number] == rollout.Done
+			completed := earlier.Is(r.Stable) || r.History.Earlier[earlier.Number] == rollout.Done
 			if !earlier.Is(group.Latest()) && completed {
 				number = earlier.Number
 			}
@@ -110,7 +110,7 @@ func (c *Catalog) BeforeRemoval(name string) rollout.Revision {
 		return rollout.Revision{}
 	}
 	for _, old := range slices.Backward(c.Groups[name].Revisions) {
-		if old.Digest != "" && c.Rollouts[name].Earlier[old.Number] == rollout.Done {
+		if old.Digest != "" && c.Rollouts[name].History.Earlier[old.Number] == rollout.Done {
 			return old
 		}
 	}

@@ -117,7 +117,7 @@ func (c *Catalog) pastDataNodes(ctx context.Context, name string) (dataNodes map
 		switch {
 		case old.Is(c.InEffect(name)):
 			inEffect = append(inEffect, old)
-		case reverted, r.Earlier[old.Number] == rollout.Reverted:
+		case reverted, r.History.Earlier[old.Number] == rollout.Reverted:
 			failed = append(failed, old)
 		default:
 			others = append(others, old)

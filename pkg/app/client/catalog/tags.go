@@ -139,14 +139,14 @@ func (c *Catalog) failedWith(ctx context.Context, group string, s project.Servic
 	hasIt := func(then project.Service) bool { return then.Name == s.Name && then.ImageDigest() == s.ImageDigest() }
 	gaveIt := func(r rollout.Revision) bool { return slices.ContainsFunc(c.ServicesAt(ctx, group, r), hasIt) }
 	for _, r := range slices.Backward(c.Groups[group].Revisions) {
-		hasFailed := state.Earlier[r.Number] == rollout.Reverted || r.Is(state.Target) && state.Halted()
+		hasFailed := state.History.Earlier[r.Number] == rollout.Reverted || r.Is(state.Target) && state.Halted()
 		if hasFailed && gaveIt(r) {
 			number = r.Number
 			break
 		}
 	}
 	provesIt := func(r rollout.Revision) bool {
-		return (r.Is(state.Stable) || state.Earlier[r.Number] == rollout.Done) && gaveIt(r)
+		return (r.Is(state.Stable) || state.History.Earlier[r.Number] == rollout.Done) && gaveIt(r)
 	}
 	if number > 0 && slices.ContainsFunc(c.Groups[group].Revisions, provesIt) {
 		return 0

@@ -22,7 +22,7 @@ import (
 func (r *restoration) after(number int) []rollout.Revision {
 	state := r.Catalog.Rollouts[r.group]
 	return slices.DeleteFunc(slices.Clone(r.Catalog.Groups[r.group].Revisions), func(old rollout.Revision) bool {
-		wasReverted := state.Earlier[old.Number] == rollout.Reverted || old.Is(state.Target) && !old.Is(state.Goal())
+		wasReverted := state.History.Earlier[old.Number] == rollout.Reverted || old.Is(state.Target) && !old.Is(state.Goal())
 		return old.Number <= number || wasReverted
 	})
 }

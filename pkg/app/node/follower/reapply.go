@@ -12,10 +12,6 @@ import (
 	"github.com/corebox-os/corebox/pkg/model/project"
 )
 
-// drifted stands in the store for the digest of a config that the node has, and is to apply again. It is the goal of no
-// rollout, so the node gets a turn like one that catches up. Whatever the outcome, the end of a turn replaces it.
-var drifted = project.AssignmentRef{Document: "drifted"}
-
 // Reapply asks for a turn that repairs the drift of a node from the config of a group.
 func Reapply(ctx context.Context, store *clientv3.Client, node, group string) error {
 	f := &follower{store: store, node: node}
@@ -28,12 +24,12 @@ func Reapply(ctx context.Context, store *clientv3.Client, node, group string) er
 	case r.Turn != nil:
 		return errors.New("the node is taking a turn; try again after that rollout")
 	}
-	r.Held[group] = drifted
+	r.Held[group] = project.AssignmentRef{IsDrifted: true}
 	delete(r.Failures, group) // which would delay the turn
 	return f.write(ctx, r, r.Progress)
 }
 
 // reports reports whether the store has the digests that the machine has, or asks for them again.
 func (r reading) reports(held map[string]project.AssignmentRef) bool {
-	return r.valid && maps.EqualFunc(r.Held, held, func(stored, actual project.AssignmentRef) bool { return stored == actual || stored == drifted })
+	return r.valid && maps.EqualFunc(r.Held, held, func(stored, actual project.AssignmentRef) bool { return stored == actual || stored.IsDrifted })
 }

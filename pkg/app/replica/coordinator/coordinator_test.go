@@ -47,7 +47,7 @@ func TestANewNameWaitsForTheLockOfANodeThatIsDown(t *testing.T) {
 	c := f.coordinator(t.Context())
 	_, err = c.work(t.Context())
 	require.NoError(t, err)
-	require.Equal(t, project.Bars{"shop": {Held: held.Document, Stop: project.StopAllBut(c.Groups["shop"].Latest().Digest, nil).String()}}, c.Bars["down"])
+	require.Equal(t, project.Bars{"shop": {Held: []string{held.Document}, Stop: []project.AssignmentRef{project.StopAllBut(c.Groups["shop"].Latest().Digest, nil)}}}, c.Bars["down"])
 	require.Zero(t, c.Progress["up"].Turn.Moves["shop"].Assignment.Services)
 }
 

@@ -22,7 +22,7 @@ func (m *Cache) InEffect(name string) rollout.Revision {
 // WasDone reports whether the rollout of a revision has succeeded.
 func (m *Cache) WasDone(group string, r rollout.Revision) bool {
 	state := m.Rollouts[group]
-	return r.Is(state.Stable) || state.Earlier[r.Number] == rollout.Done
+	return r.Is(state.Stable) || state.History.Earlier[r.Number] == rollout.Done
 }
 
 // NodesFor returns the sorted names of the nodes that a service belongs on, in a revision with this selector.

@@ -35,7 +35,7 @@ func (c Change) IsUrgent(n Node) bool {
 		return c.arriving(n) != 0
 	}
 	isAwaited := slices.ContainsFunc(c.Nodes, func(other Node) bool { return c.arriving(other) != 0 })
-	return isAwaited && n.Held.Document != c.Goal.Document
+	return isAwaited && !n.Held.IsOf(c.Goal.Document)
 }
 
 // withDependencies adds to some services all that they depend on.

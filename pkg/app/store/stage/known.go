@@ -2,7 +2,6 @@ package stage
 
 import (
 	"slices"
-	"strings"
 	"time"
 
 	"github.com/corebox-os/corebox/pkg/model/project"
@@ -23,30 +22,29 @@ type Known struct {
 
 // Bar returns what a node's bar has to become.
 func (p Plan) Bar(n Node) project.Bar {
-	if !n.Bar.IsAbout(n.Held.Document) {
+	if !slices.Contains(n.Bar.Held, n.Held.Document) {
 		n.Bar = project.Bar{} // a turn has ended it
 	}
 	ref, needed := p.Stop(n)
-	leaves := len(p.Goal.Services) == 0 && n.Held.Document != ""
+	leaves := len(p.Goal.Services) == 0 && !n.Held.IsOf("")
 	// The goal may have returned to this node, while the successor that it was barred for still runs.
 	if !needed && !leaves && !p.displacesElsewhere(n) {
 		return project.Bar{}
 	}
-	stops := strings.Fields(n.Bar.Stop)
-	if needed && !slices.Contains(stops, ref.String()) {
-		stops = append(stops, ref.String())
+	stops := slices.Clone(n.Bar.Stop)
+	if needed && !slices.Contains(stops, ref) {
+		stops = append(stops, ref)
 	}
 	if len(stops) == 0 {
 		return project.Bar{}
 	}
-	documents := append(strings.Fields(n.Bar.Held), n.Held.Document)
+	documents := append(slices.DeleteFunc(slices.Clone(n.Bar.Held), func(d string) bool { return d == "" }), n.Held.Document)
 	for _, tried := range []project.AssignmentRef{n.Trying, n.Failed} { // the node may have confirmed it, and not said so
 		if tried.Document != "" && tried.Document != p.Goal.Document {
 			documents = append(documents, tried.Document)
 		}
 	}
-	slices.Sort(documents)
-	return project.Bar{Held: strings.Join(slices.Compact(documents), " "), Stop: strings.Join(stops, " ")}
+	return project.Bar{Held: slices.Compact(slices.Sorted(slices.Values(documents))), Stop: stops}
 }
 
 func (p Plan) displacesElsewhere(n Node) bool {

@@ -108,7 +108,7 @@ func (c Change) contested(n Node) (rivals project.Set) {
 // have only images to get go first: a pull takes time, and may fail.
 func (p Plan) Prepare(n Node) (ref project.AssignmentRef, needed, due bool) {
 	ref, needed = p.Stop(n)
-	if !p.Rolling || n.Bar != (project.Bar{}) {
+	if !p.Rolling || len(n.Bar.Stop) > 0 {
 		return ref, needed, true
 	}
 	ref.Fetches = p.toFetch(n)
@@ -126,7 +126,7 @@ func (p Plan) Prepare(n Node) (ref project.AssignmentRef, needed, due bool) {
 }
 
 func (p Plan) toFetch(n Node) project.Set {
-	if !n.Online || n.Bar != (project.Bar{}) || n.Held.Document == p.Goal.Document {
+	if !n.Online || len(n.Bar.Stop) > 0 || n.Held.IsOf(p.Goal.Document) {
 		return 0
 	}
 	return p.Goal.assignedTo(n) & (p.waiting | p.neededEarly(n)) &^ p.arriving(n)

@@ -141,7 +141,7 @@ func New(c Change) Plan {
 // Next returns what a node's next turn brings it to, or false if it has to wait for others. A node
 // that Prepare has an assignment for takes that first.
 func (p Plan) Next(n Node) (next project.AssignmentRef, due bool) {
-	if n.Bar != (project.Bar{}) { // any turn would end the bar, and might leave what it is for
+	if len(n.Bar.Stop) > 0 { // any turn would end the bar, and might leave what it is for
 		return n.Held, false
 	}
 	own := p.Goal.assignedTo(n)
@@ -211,7 +211,7 @@ func (p Plan) ready(own, had, except project.Set) project.Set {
 // handsOver reports whether a node has a service that may run twice, and that does not run on its new nodes yet.
 func (p Plan) handsOver(n Node) bool {
 	own, before := p.Goal.assignedTo(n), p.Stable.in(n.Held)
-	if n.Held.Document == p.Goal.Document { // an earlier turn has left its other services as they were
+	if n.Held.IsOf(p.Goal.Document) { // an earlier turn has left its other services as they were
 		before |= p.Stable.assignedTo(n)
 	}
 	for i, old := range p.Stable.Services {

@@ -48,7 +48,7 @@ func (c Change) ChangesNothing(n Node, next project.AssignmentRef) bool {
 	if c.Rolling && c.isWitness(n) && c.Goal.in(next) != 0 {
 		return true
 	}
-	at := slices.IndexFunc(c.History, func(r Revision) bool { return r.Document == n.Held.Document })
+	at := slices.IndexFunc(c.History, func(r Revision) bool { return n.Held.IsOf(r.Document) })
 	if at < 0 || n.Held.Partial || c.Goal.in(next) == 0 {
 		return false
 	}
