@@ -3,6 +3,7 @@
 package nodectl
 
 import (
+	"errors"
 	"io"
 	"os/signal"
 	"syscall"
@@ -45,7 +46,7 @@ func (g groupVerbs) trial(ctx *ucli.Context) error {
 	}
 	signal.Ignore(syscall.SIGHUP, syscall.SIGPIPE) // the config may restart noded
 	if name := ctx.Args().First(); name != "" {    // the timer of a Compose project's trial
-		_, err := node.Project(name).RevertGroups("reverted on the node by its timer")
+		_, err := node.Project(name).RevertGroups(errors.New("reverted on the node by its timer"))
 		return err
 	}
 	return follower.Serve(ctx.Context, node, g.In, g.Out)

@@ -18,6 +18,7 @@ import (
 	"github.com/corebox-os/corebox/pkg/app/reconcile/state"
 	"github.com/corebox-os/corebox/pkg/box/projectdir"
 	"github.com/corebox-os/corebox/pkg/model/advice"
+	"github.com/corebox-os/corebox/pkg/model/errcode"
 	"github.com/corebox-os/corebox/pkg/model/project"
 )
 
@@ -103,7 +104,7 @@ func finishIndexes(ctx context.Context, e *engine.Engine, request spec.Request) 
 		running := status.Containers.Of(s.Name).Active()
 		if len(running) > 0 && x.IsDue(s.Name) {
 			if err := x.Rebuild(ctx, running[0]); err != nil {
-				failure = fmt.Errorf("service %s %w; %s tries again", s.Name, err, advice.Words{}.Quote("start", e.Local.Group))
+				failure = errcode.Cause{Service: s.Name}.Mark(fmt.Errorf("service %s %w; %s tries again", s.Name, err, advice.Words{}.Quote("start", e.Local.Group)))
 			}
 		}
 		if left := x.local.Indexes()[s.Name]; left.Note != "" {

@@ -41,7 +41,7 @@ func (f *Fetcher) PrepareEngine(ctx context.Context, services []project.Service)
 	for _, s := range services {
 		for _, name := range slices.Sorted(maps.Values(s.Secrets)) {
 			if _, err := f.awaitSecret(ctx, name); err != nil {
-				return fmt.Errorf("service %s: %w", s.Name, err)
+				return errcode.Cause{Service: s.Name}.Mark(fmt.Errorf("service %s: %w", s.Name, err))
 			}
 		}
 		if err := f.getImages(ctx, boxd, s); err != nil {

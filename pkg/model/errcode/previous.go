@@ -30,6 +30,7 @@ var previousPhrases = []struct {
 	{"out of memory", OutOfMemory},
 	{"keeps restarting", Crashed},
 	{"has exited", Crashed},
+	{"has failed (exit code", Crashed},
 	{"is unhealthy", Unhealthy},
 	{"received message larger than max", TooLarge},
 	{" was revoked", Revoked},

@@ -12,6 +12,7 @@ func TestTheTextsOfThePreviousReleaseGetCodes(t *testing.T) {
 		"permission denied: the certificate of ann was revoked":                               {Code: Revoked},
 		"not healthy in time: service db keeps restarting: it has exited with code 1":         {Crashed, "db"},
 		"service db has exited with code 137, and one of its processes had run out of memory": {OutOfMemory, "db"},
+		"service migrate has failed (exit code 3)":                                            {Crashed, "migrate"},
 		"service web-2 is unhealthy: no such table":                                           {Unhealthy, "web-2"},
 		"cannot get the image postgres:16 of service db: timeout":                             {NoImage, "db"},
 		"the data of the snapshot does not work: the server has exited":                       {Code: BadSnapshot},

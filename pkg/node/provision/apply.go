@@ -156,7 +156,7 @@ func (n *Node) Revert() (made []change.Change, err error) {
 			return errors.Join(errNoTrial, n.resumeSwitch())
 		}
 		if n.undoLog().Touches(groupsFile) {
-			made, err = n.revertGroups("reverted on the node, by its timer or by 'nodectl config revert'")
+			made, err = n.revertGroups(errors.New("reverted on the node, by its timer or by 'nodectl config revert'"))
 			return err
 		}
 		sw := n.beginRevert(nil)

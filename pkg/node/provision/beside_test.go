@@ -1,6 +1,7 @@
 package provision
 
 import (
+	"errors"
 	"strings"
 	"testing"
 	"time"
@@ -29,14 +30,14 @@ func TestTrialsOfProjectsEndApart(t *testing.T) {
 				n.must(n.Project(name).ConfirmGroups(trials[name].ID))
 				want[name], files[name] = trials[name].Documents[0].Digest, "<new>"
 			case '-':
-				_, err := n.Project(name).RevertGroups("it has failed")
+				_, err := n.Project(name).RevertGroups(errors.New("it has failed"))
 				n.must(err)
 			default:
 				n.must(n.boot(butane))
 			}
 		}
 		require.False(t, n.undoLog().Open(), order)
-		held, err := n.RevertGroups("")
+		held, err := n.RevertGroups(nil)
 		require.NoError(t, err)
 		require.Equal(t, want, held, order)
 		n.expect("/etc/p/a", files["a"], "/etc/p/b", files["b"])
@@ -49,7 +50,7 @@ func TestAProjectWaitsForTheTrialOfAConfig(t *testing.T) {
 	trial := trialOf("shop", oneFile("/etc/b", "new"))
 	trial.Timeout = time.Millisecond
 	require.ErrorIs(t, n.Project("shop").TryGroups(t.Context(), trial), errOnTrial)
-	_, err := n.Project("shop").RevertGroups("it has failed")
+	_, err := n.Project("shop").RevertGroups(errors.New("it has failed"))
 	require.NoError(t, err)
 	n.expect("/etc/a", "<new>", "/etc/b", "absent")
 }

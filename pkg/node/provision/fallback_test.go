@@ -32,7 +32,7 @@ func TestTheRecordsFollowAFallback(t *testing.T) {
 	text, err := n.Document()
 	require.NoError(t, err)
 	require.Equal(t, butane+own, string(text))
-	held, err := n.RevertGroups("")
+	held, err := n.RevertGroups(nil)
 	require.NoError(t, err)
 	undone := incomplete("")
 	require.Equal(t, map[string]string{"same": same, "outside": outside, "web": undone, "gone": undone, "added": undone}, held)

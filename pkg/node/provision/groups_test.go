@@ -271,7 +271,7 @@ func TestGroupTrial(t *testing.T) {
 	n.must(n.apply(butane+oneFile("/etc/b", "b"), time.Hour))
 	trial.ID, trial.Timeout = "last", time.Millisecond
 	n.fails(n.TryGroups(t.Context(), trial), "on trial")
-	if held, err := n.RevertGroups(""); err != nil || len(held) != 0 {
+	if held, err := n.RevertGroups(nil); err != nil || len(held) != 0 {
 		t.Errorf("held: %v, %v", held, err)
 	}
 	n.expect("/etc/a", "absent", "/etc/b", "<b>")

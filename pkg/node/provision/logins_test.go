@@ -3,6 +3,7 @@ package provision
 import (
 	"bytes"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"testing"
 
@@ -89,7 +90,7 @@ func TestRevocationCountsOnNoKeyThatIsOnTrial(t *testing.T) {
 	held, err := n.Revoke(records)
 	n.must(err)
 	assert.Equal(t, []string{old}, held)
-	_, err = n.RevertGroups("it has failed")
+	_, err = n.RevertGroups(errors.New("it has failed"))
 	n.must(err)
 	assert.Len(t, n.logins(), 1)
 

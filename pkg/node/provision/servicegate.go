@@ -101,7 +101,7 @@ func (g serviceGate) judge(now []drainer.Result) error {
 		_, exists := find(now, old)
 		worked := old.Kind == drainer.Service && old.Problem == ""
 		if worked && !exists && !g.mayRemove(old, now) {
-			return fmt.Errorf("service %s is no longer registered", old.Name)
+			return errcode.Cause{Service: cmp.Or(old.Port.Service, old.Name)}.Mark(fmt.Errorf("service %s is no longer registered", old.Name))
 		}
 	}
 	return nil

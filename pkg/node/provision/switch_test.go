@@ -55,7 +55,7 @@ func TestAUnitStopsWithTheFilesThatItStartedWith(t *testing.T) {
 	stopsWith("own", n.apply(butane, 0))
 
 	n.must(n.TryGroups(t.Context(), trialOf("web", stackConfig("group"))))
-	_, err = n.RevertGroups("cancelled")
+	_, err = n.RevertGroups(errors.New("cancelled"))
 	stopsWith("group", err)
 }
 
@@ -137,7 +137,7 @@ func TestARevertNamesTheVolumeThatHasGotData(t *testing.T) {
 	n.Output = func(command ...string) (string, error) {
 		return map[string]string{"ls": "systemd-v\n", "inspect": `{"Mountpoint": "` + data + `"}`}[command[min(4, len(command)-1)]], nil
 	}
-	_, err := n.RevertGroups("unhealthy")
+	_, err := n.RevertGroups(errors.New("unhealthy"))
 	n.must(err)
 	assert.NotContains(t, n.commands.String(), "volume rm")
 	assert.ErrorContains(t, n.withLeft(errors.New("unhealthy"), trial.ID), "not everything was reverted: the volume systemd-v")
@@ -159,7 +159,7 @@ func TestARevertDeletesAVolumeThatItsServiceCreatesMeanwhile(t *testing.T) {
 		}
 		return record(command...)
 	}
-	_, err := n.RevertGroups("unhealthy")
+	_, err := n.RevertGroups(errors.New("unhealthy"))
 	n.must(err)
 	n.ran("box volume rm -- systemd-v")
 }

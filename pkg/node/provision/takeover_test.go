@@ -1,6 +1,7 @@
 package provision
 
 import (
+	"errors"
 	"fmt"
 	"io"
 	"math/rand/v2"
@@ -165,7 +166,7 @@ func TestTakeoversInAnyOrder(t *testing.T) {
 		trial := trialOf("web", next.config)
 		n.must(n.TryGroups(t.Context(), trial))
 		if random.IntN(4) == 0 {
-			_, err := n.RevertGroups("it has failed")
+			_, err := n.RevertGroups(errors.New("it has failed"))
 			n.must(err)
 		} else {
 			n.must(n.ConfirmGroups(trial.ID))

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/corebox-os/corebox/pkg/base/jsonfile"
+	"github.com/corebox-os/corebox/pkg/model/errcode"
 	"github.com/corebox-os/corebox/pkg/node/change"
 )
 
@@ -45,8 +46,11 @@ type trialState struct {
 	Left     string   `json:"left,omitempty"`     // what their revert has not undone
 	Outcome  string   `json:"outcome,omitempty"`  // see project.Verdict
 
-	Services serviceGate `json:"services,omitzero"`
+	Cause    errcode.Cause `json:"cause,omitzero"` // of Failure
+	Services serviceGate   `json:"services,omitzero"`
 }
+
+func (s trialState) failure() error { return s.Cause.Received(s.Failure) }
 
 // inPlace reports whether the trial with this ID has written all its files, and told systemd.
 func (s trialState) inPlace(id string, log transaction) bool {
@@ -107,7 +111,7 @@ func (n *Node) TryGroups(ctx context.Context, t Trial) error {
 		if now, _ := n.trialState(); now.ID != t.ID {
 			return nil // a later trial has reverted this one
 		}
-		_, undoErr := n.revertGroups(err.Error())
+		_, undoErr := n.revertGroups(err)
 		return undoErr
 	})
 	return errors.Join(n.withLeft(err, t.ID), undoErr)
@@ -124,7 +128,7 @@ func (n *Node) beginTrial(ctx context.Context, t Trial) (trialState, error) {
 	case state.inPlace(t.ID, log):
 		return state, nil
 	case open:
-		if _, err := n.revertGroups(""); err != nil {
+		if _, err := n.revertGroups(nil); err != nil {
 			return state, err
 		}
 	case log.Open():
@@ -134,7 +138,7 @@ func (n *Node) beginTrial(ctx context.Context, t Trial) (trialState, error) {
 	case state.ID != t.ID:
 		state = trialState{ID: t.ID}
 	case state.Failure != "":
-		return state, errors.New(state.Failure)
+		return state, state.failure()
 	case state.Attempts >= maxAttempts:
 		return state, fmt.Errorf("the node crashed or rebooted during each of %d attempts", maxAttempts)
 	}
@@ -177,7 +181,7 @@ func (n *Node) beginTrial(ctx context.Context, t Trial) (trialState, error) {
 		return state, errors.Join(err, n.stopTimer())
 	}
 	if err := sw.finish(); err != nil && !t.Restore {
-		_, undoErr := n.revertGroups(err.Error())
+		_, undoErr := n.revertGroups(err)
 		return state, errors.Join(err, undoErr)
 	}
 	state.Active = true
@@ -197,7 +201,7 @@ func (n *Node) armTrial(state trialState, expiry time.Duration) error {
 }
 
 // revertGroups undoes the open trial of groups. With a reason, that trial has failed for good.
-func (n *Node) revertGroups(reason string) ([]change.Change, error) {
+func (n *Node) revertGroups(reason error) ([]change.Change, error) {
 	log := n.trialLog()
 	if !log.Touches(groupsFile) {
 		if err := n.resumeSwitch(); err != nil {
@@ -209,7 +213,10 @@ func (n *Node) revertGroups(reason string) ([]change.Change, error) {
 	if state.Active {
 		n.drainBeforeRevert(state.Services)
 	}
-	state.Active, state.Failure = false, cmp.Or(state.Failure, reason)
+	state.Active = false
+	if state.Failure == "" && reason != nil {
+		state.Failure, state.Cause = reason.Error(), errcode.CauseOf(reason)
+	}
 	// Neither a damaged record nor a full disk may prevent the revert.
 	if err != nil {
 		n.logf("warning: cannot read the trial: %v", err)
@@ -250,7 +257,7 @@ func (n *Node) confirmGroups(id string) error {
 		case err != nil:
 			return err
 		case state.ID == id && state.Failure != "":
-			return errors.New(state.Failure)
+			return state.failure()
 		case !state.inPlace(id, n.trialLog()):
 			return errNoTrial
 		}
@@ -263,7 +270,7 @@ func (n *Node) confirmGroups(id string) error {
 
 // RevertGroups undoes the trial of groups, if there is one, and returns the digest of each
 // group's config that the node then has. A reason makes the trial fail if it is tried again.
-func (n *Node) RevertGroups(reason string) (digests map[string]string, err error) {
+func (n *Node) RevertGroups(reason error) (digests map[string]string, err error) {
 	err = n.trialLocked(func() error {
 		if _, err := n.revertGroups(reason); err != nil {
 			return err

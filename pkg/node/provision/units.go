@@ -100,7 +100,7 @@ func (n *Node) checkHealth(ctx context.Context, state trialState, restarts resta
 	now, err := n.trialState()
 	stillOnTrial := now.ID == state.ID && now.Active && n.trialLog().Open()
 	if err == nil && !stillOnTrial {
-		return "", true, errors.New(cmp.Or(now.Failure, "another process reverted the config"))
+		return "", true, cmp.Or(now.failure(), errors.New("another process reverted the config"))
 	}
 	units, err := n.units(state.Units)
 	if err != nil {

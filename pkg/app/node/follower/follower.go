@@ -128,7 +128,7 @@ func (f *follower) step(ctx context.Context) error {
 		}
 	}
 	if f.held == nil {
-		last := Request{Verb: Revert, Reason: outcome.Failure, Resume: true}
+		last := Request{Verb: Revert, Reason: outcome.Failure, Cause: outcome.Cause, Resume: true}
 		if turn != nil {
 			last.Trial = provision.Trial{ID: turn.ID, Timeout: turn.Reach()}
 		}

@@ -35,6 +35,7 @@ type Request struct {
 	Verb   Verb            `json:"verb"`
 	Trial  provision.Trial `json:"trial"`
 	Reason string          `json:"reason,omitempty"` // for Revert
+	Cause  errcode.Cause   `json:"cause,omitzero"`   // of Reason
 	// Resume makes Revert also end the drain. It waits for the services of Trial.ID for at most Trial.Timeout.
 	Resume bool `json:"resume,omitempty"`
 	// Project limits the request to the trial of one Compose project.
@@ -111,7 +112,7 @@ func Serve(ctx context.Context, node *provision.Node, in io.Reader, out io.Write
 	case Confirm:
 		err = node.ConfirmGroups(request.Trial.ID)
 	case Revert:
-		reply.Held, err = node.RevertGroups(request.Reason)
+		reply.Held, err = node.RevertGroups(request.Cause.Mark(errcode.Other.Received(request.Reason)))
 		if request.Resume {
 			node.ResumeServices(ctx, request.Trial.ID, request.Trial.Timeout)
 		}

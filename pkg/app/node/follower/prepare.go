@@ -130,7 +130,7 @@ func (p *preparation) prepare(ctx context.Context, d provision.GroupDocument) ([
 		}
 		s, err := p.fetch(ctx, fetcher, e.DefinitionID)
 		if err != nil {
-			return nil, fmt.Errorf("cannot get service %s: %w", e.Name, err)
+			return nil, errcode.Cause{Service: e.Name}.Mark(fmt.Errorf("cannot get service %s: %w", e.Name, err))
 		}
 		own = append(own, s)
 	}
@@ -192,7 +192,7 @@ func (p *preparation) assign(m project.Manifest, ref project.AssignmentRef, befo
 			beside := p.services[assigned.DefinitionID].Beside
 			for _, other := range slices.Sorted(maps.Keys(beside)) {
 				if !runs(other) {
-					return a, fmt.Errorf("service %s would run here without %s: %s", assigned.Name, other, beside[other])
+					return a, errcode.Cause{Service: assigned.Name}.Mark(fmt.Errorf("service %s would run here without %s: %s", assigned.Name, other, beside[other]))
 				}
 			}
 		}

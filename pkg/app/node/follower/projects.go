@@ -109,7 +109,7 @@ func (f *follower) attempt(ctx context.Context, turn rollout.Turn) (Reply, error
 			return Reply{}, err
 		}
 	}
-	reply, err := f.machine(ctx, Request{Verb: Revert, Reason: outcome.Failure, Resume: true, Trial: provision.Trial{ID: turn.ID, Timeout: turn.Reach()}})
+	reply, err := f.machine(ctx, Request{Verb: Revert, Reason: outcome.Failure, Cause: outcome.Cause, Resume: true, Trial: provision.Trial{ID: turn.ID, Timeout: turn.Reach()}})
 	if err != nil {
 		return Reply{}, err
 	}
