@@ -102,6 +102,9 @@ func (a *verbs) status(ctx *ucli.Context) error {
 			a.Sayf("%s", ctl.OneLine(line))
 		}
 	}
+	for _, f := range app.Findings { // each is a note or a problem
+		a.NoteShown(f.Topic())
+	}
 	for _, note := range app.Notes {
 		a.Sayf("note: %s", note)
 	}

@@ -17,13 +17,13 @@ import (
 // This file ends a command with one line if a backup fails, or the OS is overdue for fixes. Nothing else would tell
 // an owner who has no alerts, because the applications work.
 
-// An ending is what a command has done and said.
+// An ending is what a command has done and shown.
 type ending struct {
 	verb, application string
 	context           string // that the command was given, or ""
 	hasActed          bool   // it is no dry run and, for the verb backups, has changed the setting
 	hasFailed         bool
-	said              string
+	shown             []string // the topics of findings
 }
 
 // covers reports whether the command has named a backup's failure, or may have ended it. A node takes some seconds to
@@ -31,7 +31,7 @@ type ending struct {
 func (e ending) covers(backup overview.Problem) bool {
 	isOwn := backup.Group != "" && backup.Group == e.application
 	switch {
-	case strings.Contains(e.said, backup.Topic+":"):
+	case slices.Contains(e.shown, backup.Topic):
 		return true
 	case e.verb == "backups":
 		return e.hasActed || backup.Topic == "backup of the cluster"
@@ -87,7 +87,7 @@ func (a *verbs) prepareReminder(ctx *ucli.Context, application string) {
 	onlyShows := ctx.Command.Name == "backups" && ctx.NArg() == 0 && !ctx.Bool("off")
 	e := ending{verb: ctx.Command.Name, application: application, context: a.Words.Context, hasActed: !ctx.Bool("dry-run") && !onlyShows}
 	a.reminder = func(failure error) string {
-		e.hasFailed, e.said = failure != nil, fmt.Sprint(a.Said(), failure)
+		e.hasFailed, e.shown = failure != nil, a.Shown
 		return e.line(glimpse.Neglect())
 	}
 }

@@ -21,8 +21,8 @@ func TestTheReminderSaysWhatTheCommandHasNot(t *testing.T) {
 	}{
 		{ending{verb: "ls", hasActed: true}, true},
 		{ending{verb: "logs", application: "shop", hasActed: true}, true},
-		{ending{verb: "status", application: "shop", said: "note: backup shop/db: it has failed"}, false},
-		{ending{verb: "status", application: "shop", said: "note: backup shop/db2: it has failed"}, true},
+		{ending{verb: "status", application: "shop", shown: []string{"backup shop/db"}}, false},
+		{ending{verb: "status", application: "shop", shown: []string{"backup shop/db2"}}, true},
 		{ending{verb: "backup", application: "shop", hasActed: true}, false},
 		{ending{verb: "backup", application: "shop", hasActed: true, hasFailed: true}, false},
 		{ending{verb: "backup", application: "shop"}, true},

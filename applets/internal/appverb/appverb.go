@@ -7,7 +7,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"io"
 	"os"
 	"os/signal"
 	"slices"
@@ -34,10 +33,10 @@ type Command struct {
 	Words   apps.Words
 	// Source finds the files of a config.
 	Source func(*ucli.Context) apps.Source
+	Shown  []string // by NoteShown; read it once the verb has ended
 
 	printing sync.Mutex
 	progress *progress.Line
-	said     strings.Builder // by Sayf and Warnf
 }
 
 // New returns a Command that finds configs by the options of nodectl.
@@ -60,7 +59,7 @@ func (c *Command) Sayf(format string, args ...any) {
 	c.printing.Lock()
 	defer c.printing.Unlock()
 	c.progress.Clear()
-	_, _ = fmt.Fprintln(io.MultiWriter(&c.said, c.Out), ctl.OneLine(fmt.Sprintf(format, args...)))
+	_, _ = fmt.Fprintln(c.Out, ctl.OneLine(fmt.Sprintf(format, args...)))
 	_ = c.Out.Flush()
 }
 
@@ -70,14 +69,14 @@ func (c *Command) Warnf(format string, args ...any) {
 	defer c.printing.Unlock()
 	c.progress.Clear()
 	_ = c.Out.Flush() // for the order of the lines
-	_, _ = fmt.Fprintln(io.MultiWriter(&c.said, c.Err), ctl.OneLine("warning: "+fmt.Sprintf(format, args...)))
+	_, _ = fmt.Fprintln(c.Err, ctl.OneLine("warning: "+fmt.Sprintf(format, args...)))
 }
 
-// Said returns the lines that Sayf and Warnf have printed.
-func (c *Command) Said() string {
+// NoteShown records that the finding with a topic has been printed.
+func (c *Command) NoteShown(topic string) {
 	c.printing.Lock()
 	defer c.printing.Unlock()
-	return c.said.String()
+	c.Shown = append(c.Shown, topic)
 }
 
 // IsInteractive reports whether a person can be asked.
@@ -114,6 +113,7 @@ func (c *Command) WithClient(ctx *ucli.Context, use func(*apps.Client) error) er
 			Context: ctl.SelectedCluster(ctx).Name, Applets: c.Applets, Author: ctl.Author(ctx), Words: c.Words,
 			Say:      func(line string) { c.Sayf("%s", line) },
 			Warn:     func(line string) { c.Warnf("%s", line) },
+			Shown:    c.NoteShown,
 			Table:    func(change *apps.Change) error { return c.printPlan(ctx, change) },
 			Ask:      c.Asker(),
 			Progress: func(bytes, total int64) { c.progress.Show("copying", bytes, total) },

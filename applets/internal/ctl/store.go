@@ -5,17 +5,18 @@ import (
 	"crypto/x509"
 	"errors"
 	"fmt"
-	"strings"
 	"time"
 
 	ucli "github.com/urfave/cli/v2"
 	clientv3 "go.etcd.io/etcd/client/v3"
+	"google.golang.org/genproto/googleapis/rpc/errdetails"
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/codes"
 	grpcstatus "google.golang.org/grpc/status"
 
 	"github.com/corebox-os/corebox/pkg/cluster/local"
 	"github.com/corebox-os/corebox/pkg/cluster/pki"
+	"github.com/corebox-os/corebox/pkg/model/errcode"
 	"github.com/corebox-os/corebox/pkg/model/layout"
 )
 
@@ -60,8 +61,14 @@ func ExplainStore(ctx *ucli.Context, err error) error {
 	var failure interface{ GRPCStatus() *grpcstatus.Status }
 	switch {
 	case errors.As(err, &failure) && failure.GRPCStatus().Code() == codes.PermissionDenied:
-		if reason := failure.GRPCStatus().Message(); strings.Contains(reason, "revoked") {
-			return errors.New(reason)
+		var code errcode.Code
+		for _, detail := range failure.GRPCStatus().Details() {
+			if info, isInfo := detail.(*errdetails.ErrorInfo); isInfo {
+				code = errcode.Code(info.Reason)
+			}
+		}
+		if reason := code.Received(failure.GRPCStatus().Message()); errors.Is(reason, errcode.Revoked) {
+			return reason
 		}
 		return errors.New("permission denied: this needs the role operator; use sudo on a node with a replica, or --credentials")
 	case !local.NoQuorum(err):

@@ -6,10 +6,8 @@ import (
 	"context"
 	"encoding/json"
 	"errors"
-	"fmt"
 	"os"
 	"os/signal"
-	"regexp"
 	"runtime/debug"
 	"slices"
 	"strings"
@@ -20,6 +18,7 @@ import (
 	"github.com/corebox-os/corebox/pkg/base/cli"
 	"github.com/corebox-os/corebox/pkg/base/mountinfo"
 	"github.com/corebox-os/corebox/pkg/cluster/local"
+	"github.com/corebox-os/corebox/pkg/login/sshconfig"
 	"github.com/corebox-os/corebox/pkg/login/sshd"
 	"github.com/corebox-os/corebox/pkg/node/diagnosis"
 	"github.com/corebox-os/corebox/pkg/node/provision"
@@ -130,9 +129,9 @@ func checkEngine(ctx context.Context) error {
 func checkKeyModes(context.Context) error {
 	server := sshd.Server{Root: "/"}
 	warnings, err := server.Check()
-	findings := fmt.Sprint(errors.Join(append(warnings, err)...))
-	if lockout := regexp.MustCompile("nobody could log in.*StrictModes.*").FindString(findings); lockout != "" {
-		return errors.New(lockout)
+	lockout, found := errors.AsType[*sshconfig.Lockout](errors.Join(append(warnings, err)...))
+	if found && errors.Is(lockout.Reason, sshconfig.ErrStrictModes) {
+		return lockout
 	}
 	return nil
 }

@@ -71,6 +71,7 @@ echo "architecture=$(uname -m)"
 echo "hostname=$(uname -n)"
 echo "port=${SSH_CONNECTION##* }"
 sed -n "s/^MemTotal: *\([0-9]*\).*/memory=\1/p" /proc/meminfo
+if [ -e ` + refusedCheck + ` ]; then echo refused=yes; fi
 sed s/^/notice=/ ` + refusalFile + ` 2>/dev/null
 grep ^PRETTY_NAME= /etc/os-release
 for keys in "$HOME/.ssh/authorized_keys" "$HOME/.ssh/authorized_keys2"; do sed s/^/key=/ "$keys"; echo; done`
@@ -94,6 +95,7 @@ type Login struct {
 	memory               int64 // bytes
 	keys                 []string
 	notice               string // of refusalFile
+	isRefused            bool   // its config is not applied
 	isProvisioning       bool   // a slow boot starts sshd early, and may yet reboot
 }
 
@@ -114,7 +116,7 @@ func probe(ctx context.Context, shell Shell, user string) (Login, error) {
 		return l, fmt.Errorf("cannot run commands there; it says: %.200s", bytes.TrimSpace(output))
 	}
 	l.stage, l.architecture, l.system = stage(values["stage"]), values["architecture"], strings.Trim(values["PRETTY_NAME"], `"`)
-	l.Hostname, l.isProvisioning = values["hostname"], values["provisioning"] == "activating"
+	l.Hostname, l.isProvisioning, l.isRefused = values["hostname"], values["provisioning"] == "activating", values["refused"] != ""
 	l.port, _ = strconv.Atoi(values["port"]) // the plan refuses zeros
 	kibibytes, _ := strconv.ParseInt(values["memory"], 10, 64)
 	l.memory = kibibytes << 10
@@ -123,11 +125,10 @@ func probe(ctx context.Context, shell Shell, user string) (Login, error) {
 
 // checkProvisioned keeps a node out of any cluster while its config, which may name one, is not applied.
 func (l Login) checkProvisioned() error {
-	_, reason, isRefused := strings.Cut(l.notice, "is not provisioned: ")
-	if !isRefused {
+	if !l.isRefused {
 		return nil
 	}
-	reason, _, _ = strings.Cut(reason, "Supply a config")
+	reason, _, _ := strings.Cut(strings.TrimPrefix(l.notice, "This node is not provisioned: "), "Supply a config") // only to shorten it
 	return fmt.Errorf("corebox is installed, but has not applied its config (%s); log in as %s, run 'sudo nodectl config apply' with a corrected one, and repeat this command without --config", strings.TrimSpace(reason), NodeUser)
 }
 

@@ -12,7 +12,8 @@ const (
 	sshdFile     = "/etc/ssh/sshd_config.d/90-install.conf"
 	firewallFile = "/etc/corebox/firewall.conf"
 	// refusalFile says why a boot has not applied its settings.
-	refusalFile = "/run/issue.d/50-config.issue"
+	refusalFile  = "/run/issue.d/50-config.issue"
+	refusedCheck = "/run/corebox/health.d/06-config" // exists until the node has applied them
 	// decisionLink can be made only once: by the timer, to givenUp, or by the installer, to its disks.
 	decisionLink = "/run/corebox/install-decision"
 	givenUp      = "given-up"

@@ -209,9 +209,11 @@ func TestInstallation(t *testing.T) {
 	other := Request{Disk: "vd2", Wipe: []string{"vd1"}, Window: "01:00 1h", Image: "metal", Keys: []string{publicKey}, Config: []byte("a"), Network: []byte("b")}
 	require.Contains(t, r.install(Installation{Request: other}), "this --config, --disk, --image/--flavor, --network, --ssh-key, --window, --wipe; nothing")
 	r.notice = "This node is not provisioned: no such disk."
+	require.Equal(t, "\n<nil>", r.install(Installation{}), "the words of a notice decide nothing")
+	r.differences = "refused=yes"
 	require.Contains(t, r.install(Installation{}), "has not applied its config (no such disk.)")
 
-	r.stage = foreign // a rescue system
+	r.stage, r.differences = foreign, "" // a rescue system
 	r.sh("rm -r run/corebox")
 	require.Contains(t, r.install(Installation{}), "holds a corebox node")
 }

@@ -12,11 +12,9 @@ import (
 	"strings"
 	"sync"
 
-	"google.golang.org/grpc/codes"
-	"google.golang.org/grpc/status"
-
 	"github.com/corebox-os/corebox/pkg/kv/quota"
 	"github.com/corebox-os/corebox/pkg/kv/v2store"
+	"github.com/corebox-os/corebox/pkg/model/errcode"
 )
 
 // A Policy is the content of --access-policy-file. A role is an organization (O) in the subject
@@ -87,7 +85,7 @@ func (p *Policy) Rights(cert *x509.Certificate) (*Rights, error) {
 	if cert != nil {
 		name, roles, subject = cert.Subject.CommonName, cert.Subject.Organization, cert.RawSubject
 		if p.Revokes(cert) {
-			return nil, status.Errorf(codes.PermissionDenied, "permission denied: the certificate of %s was revoked", name)
+			return nil, denied(errcode.Revoked, "the certificate of %s was revoked", name)
 		}
 	}
 	if known, ok := p.rights.Load(string(subject)); ok {

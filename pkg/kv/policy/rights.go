@@ -9,10 +9,12 @@ import (
 	"slices"
 
 	"go.etcd.io/etcd/api/v3/etcdserverpb"
+	"google.golang.org/genproto/googleapis/rpc/errdetails"
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
 	"github.com/corebox-os/corebox/pkg/kv/internal/mvcc"
+	"github.com/corebox-os/corebox/pkg/model/errcode"
 )
 
 // Rights are what one client may do. Without a policy they are nil, which allows everything.
@@ -58,7 +60,14 @@ func Of(ctx context.Context) *Rights {
 }
 
 func (r *Rights) deny(format string, args ...any) error {
-	return status.Errorf(codes.PermissionDenied, "permission denied: %s may not %s; the role %s may", r.who, fmt.Sprintf(format, args...), r.adminRole)
+	return denied(errcode.Other, "%s may not %s; the role %s may", r.who, fmt.Sprintf(format, args...), r.adminRole)
+}
+
+// denied returns a refusal that has its code as a detail.
+func denied(code errcode.Code, format string, args ...any) error {
+	refusal := status.Newf(codes.PermissionDenied, "permission denied: "+format, args...)
+	detailed, _ := refusal.WithDetails(&errdetails.ErrorInfo{Reason: string(code)}) // a constant can be encoded
+	return detailed.Err()
 }
 
 // Admin permits snapshots, maintenance, and changes of members and users.

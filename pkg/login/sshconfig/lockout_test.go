@@ -2,11 +2,10 @@ package sshconfig
 
 import (
 	"crypto/ed25519"
+	"errors"
 	"io/fs"
 	"maps"
-	"os"
 	"path"
-	"regexp"
 	"slices"
 	"strings"
 	"syscall"
@@ -76,14 +75,6 @@ func TestLockoutByStrictModes(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	check, err := os.ReadFile("../../../applets/node/nodectl/probes.go")
-	if err != nil {
-		t.Fatal(err)
-	}
-	const pattern = "nobody could log in.*StrictModes"
-	if !strings.Contains(string(check), pattern) {
-		t.Errorf("the health check lacks %q", pattern)
-	}
 	for _, file := range []string{"etc/ssh/authorized_keys.d/core", "etc/ssh/user_ca.pub"} {
 		for _, loose := range []string{file, path.Dir(file), "etc"} {
 			for _, wrong := range []fstest.MapFile{{Mode: 0o020}, {Sys: &syscall.Stat_t{Uid: 7}}, {}} {
@@ -99,7 +90,7 @@ func TestLockoutByStrictModes(t *testing.T) {
 				for text, locks := range map[string]bool{"": isLoose, "StrictModes no": false} {
 					c, _ := Load(Source{Root: root, File: "f", Text: text})
 					lockout := c.FindLockout(Host{Root: root, Files: root})
-					isFound := lockout != nil && regexp.MustCompile(pattern).MatchString(lockout.Error())
+					isFound := lockout != nil && errors.Is(lockout.Reason, ErrStrictModes)
 					if warnings := c.CheckKeyFiles(root); isFound != locks || (len(warnings) == 1) != locks {
 						t.Errorf("%s, %s %+v, %q: %v, %v", file, loose, wrong, text, lockout, warnings)
 					}

@@ -22,7 +22,8 @@ const (
 type Problem struct {
 	Severity Severity
 	Origin
-	Text string
+	Text  string
+	Cause error // for errors.Is and errors.As; it may be nil
 }
 
 // An Origin is where a directive stands.
@@ -41,6 +42,8 @@ func (p Problem) Error() string {
 	return fmt.Sprintf("%s:%d: %s", p.File, p.Line, p.Text)
 }
 
+func (p Problem) Unwrap() error { return p.Cause }
+
 // Problems are in the order in which they were found.
 type Problems []Problem
 
@@ -58,5 +61,5 @@ func (list Problems) Split(least Severity) (lesser []error, err error) {
 }
 
 func (list *Problems) add(severity Severity, d Directive, format string, args ...any) {
-	*list = append(*list, Problem{severity, d.Origin, d.Name + ": " + fmt.Sprintf(format, args...)})
+	*list = append(*list, Problem{Severity: severity, Origin: d.Origin, Text: d.Name + ": " + fmt.Sprintf(format, args...)})
 }

@@ -80,7 +80,7 @@ func (r *reader) readStandardFiles() {
 }
 
 func (r *reader) fail(at Origin, format string, args ...any) {
-	r.problems = append(r.problems, Problem{Fatal, at, fmt.Sprintf(format, args...)})
+	r.problems = append(r.problems, Problem{Severity: Fatal, Origin: at, Text: fmt.Sprintf(format, args...)})
 }
 
 func (r *reader) include(pattern string, match []Criterion) {

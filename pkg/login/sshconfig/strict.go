@@ -12,6 +12,9 @@ import (
 	"github.com/corebox-os/corebox/pkg/base/hostfile"
 )
 
+// ErrStrictModes is the cause of the Problem of a file whose owner or mode is unsafe.
+var ErrStrictModes = errors.New("ignored under StrictModes")
+
 // CheckMode is StrictModes for one file or directory: it must belong to a user or to root, and be
 // writable by no other. With allowsSticky, a directory may be writable if that does not let others
 // replace the files in it.
@@ -38,7 +41,7 @@ func (s Settings) checkModes(root fs.FS, name string, user account.User, allowsS
 			return nil // it is missing, or hidden from this process
 		}
 		if err := CheckMode(info, at, user.UID, allowsSticky); err != nil {
-			return Problem{Warning, Origin{File: file}, "ignored under StrictModes: " + err.Error()}
+			return Problem{Warning, Origin{File: file}, fmt.Sprintf("%v: %v", ErrStrictModes, err), ErrStrictModes}
 		}
 		if at == "/" || at == path.Clean(user.Home) {
 			return nil

@@ -35,7 +35,7 @@ func (s *Server) findLockout() (problems sshconfig.Problems) {
 		if isCertain {
 			severity = sshconfig.Invalid
 		}
-		problems = append(problems, sshconfig.Problem{Severity: severity, Text: err.Error()})
+		problems = append(problems, sshconfig.Problem{Severity: severity, Text: err.Error(), Cause: err})
 	}
 	lockout := s.config.FindLockout(sshconfig.Host{Root: s.files(), Files: standby.New("/")})
 	if lockout != nil {

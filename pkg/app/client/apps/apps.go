@@ -40,6 +40,7 @@ type Client struct {
 
 	// Say and Warn print a line, which may have text from nodes and containers. Several goroutines call them.
 	Say, Warn func(line string)
+	Shown     func(topic string) // see run.Runner
 	// Table prints what would run where or, for a config for nodes, how their files would change.
 	Table func(*Change) error
 	// Ask asks a person whether to go on. It is nil for a script.
@@ -73,7 +74,7 @@ func (c *Client) runner() run.Runner {
 		c.steps.Reader.Open = c.open
 	}
 	r := c.steps
-	r.Author, r.Progress, r.Patience = c.Author, c.Progress, c.patience
+	r.Author, r.Progress, r.Patience, r.Shown = c.Author, c.Progress, c.patience, c.Shown
 	return r
 }
 

@@ -134,6 +134,9 @@ func (r Runner) report(c *facts.Change, p plan.Plan, v verdict) error {
 	for _, f := range v.others {
 		if !mayBeOutdated(f, p) {
 			r.Warn(f.Text(words))
+			if r.Shown != nil {
+				r.Shown(f.Topic())
+			}
 		}
 	}
 	var failures []string

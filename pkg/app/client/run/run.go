@@ -35,6 +35,7 @@ type Runner struct {
 	Say, Warn func(line string)
 
 	Author string
+	Shown  func(topic string) // is told of each finding that the judge warns of; it may be nil
 	// Progress is told how much of a move has been copied. total is an estimate, or 0.
 	Progress func(bytes, total int64)
 	// Patience is how long the judge waits for a service to work again, or 0 for the default.
