@@ -119,6 +119,27 @@ func TestAHandleKeepsItsFileAfterARename(t *testing.T) {
 	}
 }
 
+func TestAMissingDirectoryDoesNotExpand(t *testing.T) {
+	t.Chdir(t.TempDir())
+	expand := func(path string) body {
+		return packet(typeExtended).string("expand-path" + extensionSuffix).string(path)
+	}
+	require.Empty(t, exchange(t, sftpoptions.Options{}, expand("~"), expand("~/"), expand("~/new-file")))
+	require.Equal(t, []uint32{2}, exchange(t, sftpoptions.Options{}, expand("~/missing/")))
+}
+
+func TestEachListOfDeniedRequestsCounts(t *testing.T) {
+	t.Chdir(t.TempDir())
+	options, err := sftpoptions.Parse([]string{"-P", "remove", "-P", "rmdir"})
+	require.NoError(t, err)
+	require.Equal(t, []uint32{3, 3}, exchange(t, options, packet(13).string("a"), packet(15).string("a")))
+}
+
+func TestTheLogSaysWhatHasHappened(t *testing.T) {
+	r := request{path: "/a\n", second: "/b", number: openWrites}
+	require.Equal(t, `"/a\n" to "/b" for writing failed: "permission denied"`, r.describe(os.ErrPermission))
+}
+
 // FuzzReadOnly gives a session with an open file one more request.
 func FuzzReadOnly(f *testing.F) {
 	for _, flags := range []uint32{2, 8, 16} {

@@ -26,21 +26,23 @@ type handle struct {
 
 func (h *handle) fd() int { return int(h.Fd()) }
 
+// The flags of the request open.
+const openReads, openWrites, openAppends, openCreates, openTruncates, openIsExclusive = 1, 2, 4, 8, 16, 32
+
 func (s *server) open(r request) (response, error) {
-	const reads, writes, appends, creates, truncates, isExclusive = 1, 2, 4, 8, 16, 32
 	flags := unix.O_RDONLY
-	switch r.number & (reads | writes) {
-	case reads | writes:
+	switch r.number & (openReads | openWrites) {
+	case openReads | openWrites:
 		flags = unix.O_RDWR
-	case writes:
+	case openWrites:
 		flags = unix.O_WRONLY
 	}
-	for bit, flag := range map[uint32]int{appends: unix.O_APPEND, creates: unix.O_CREAT, truncates: unix.O_TRUNC, isExclusive: unix.O_EXCL} {
+	for bit, flag := range map[uint32]int{openAppends: unix.O_APPEND, openCreates: unix.O_CREAT, openTruncates: unix.O_TRUNC, openIsExclusive: unix.O_EXCL} {
 		if r.number&bit != 0 {
 			flags |= flag
 		}
 	}
-	if s.ReadOnly && r.number&(writes|creates|truncates) != 0 {
+	if s.ReadOnly && r.number&(openWrites|openCreates|openTruncates) != 0 {
 		return response{}, fs.ErrPermission
 	}
 	return s.newHandle(r.path, flags, r.attributes.modeOr(0o666))

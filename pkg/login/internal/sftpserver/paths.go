@@ -46,7 +46,11 @@ func (s *server) readlink(r request) (response, error) {
 }
 
 func (s *server) realpath(r request) (response, error) {
-	resolved, err := realpath.Resolve(cmp.Or(r.path, s.dir), realpath.ExistDirectory)
+	must := realpath.ExistDirectory
+	if strings.HasSuffix(r.path, "/") { // the response has no slash, so scp would take a missing directory for the name of its file
+		must = realpath.ExistAll
+	}
+	resolved, err := realpath.Resolve(cmp.Or(r.path, s.dir), must)
 	return name(resolved), err
 }
 

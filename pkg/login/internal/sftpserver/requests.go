@@ -1,10 +1,12 @@
 package sftpserver
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"io/fs"
 	"slices"
+	"strconv"
 )
 
 // A request has the fields of a packet.
@@ -118,10 +120,29 @@ func (s *server) respond(kind byte, d *decoder) (response, error) {
 	if err != nil {
 		return response{}, err
 	}
+	result, err := o.do(s, r)
 	if !o.isQuiet {
-		_, _ = fmt.Fprintf(s.log, "user %s: %q %q\n", s.User, o.name, r.path)
+		_, _ = fmt.Fprintf(s.log, "user %s: %q %s\n", s.User, o.name, r.describe(err))
 	}
-	return o.do(s, r)
+	return result, err
+}
+
+// describe is for the log. The names are quoted, so a request cannot forge a line.
+func (r request) describe(failure error) string {
+	text := strconv.Quote(r.path)
+	if other := cmp.Or(r.second, r.text); other != "" {
+		text += " to " + strconv.Quote(other)
+	}
+	if r.number&(openWrites|openCreates|openTruncates) != 0 {
+		text += " for writing"
+	}
+	if r.attributes.has(hasMode) {
+		text += fmt.Sprintf(" with mode %04o", r.attributes.mode)
+	}
+	if failure != nil {
+		text += fmt.Sprintf(" failed: %q", failure)
+	}
+	return text
 }
 
 func (s *server) decode(fields []field, d *decoder) (r request, err error) {

@@ -70,9 +70,9 @@ func (o *Options) set(letter byte, value string) (err error) {
 	case 'l':
 		o.Logs, err = logsRequests(value)
 	case 'p':
-		o.Allowed, err = requestList(value)
+		o.Allowed, err = withRequests(o.Allowed, value)
 	case 'P':
-		o.Denied, err = requestList(value)
+		o.Denied, err = withRequests(o.Denied, value)
 	case 'u':
 		mask, parseErr := strconv.ParseUint(value, 8, 32)
 		if parseErr != nil || mask > 0o777 {
@@ -114,8 +114,8 @@ func logsRequests(level string) (bool, error) {
 	return i >= slices.Index(levels, "INFO"), nil
 }
 
-// requestList refuses a name that matches no request, for it would deny nothing.
-func requestList(text string) ([]string, error) {
+// withRequests adds a list to those of earlier options. It refuses a name that matches no request, for it would deny nothing.
+func withRequests(earlier []string, text string) ([]string, error) {
 	patterns := strings.Split(text, ",")
 	for _, pattern := range patterns {
 		matches := func(request string) bool { return fits(strings.TrimPrefix(pattern, "!"), request) }
@@ -123,7 +123,7 @@ func requestList(text string) ([]string, error) {
 			return nil, fmt.Errorf("%q is not an SFTP request; 'sftp-server -Q requests' lists them", pattern)
 		}
 	}
-	return patterns, nil
+	return append(earlier, patterns...), nil
 }
 
 // Permits reports whether -p and -P let a request through.
