@@ -6,6 +6,7 @@ import (
 	"archive/zip"
 	"errors"
 	"fmt"
+	"hash/crc32"
 	"io"
 	"io/fs"
 	"os"
@@ -102,23 +103,29 @@ func (t *tool) take(member *zip.File) error {
 	if member.Flags&1 != 0 {
 		return errors.New("it is encrypted")
 	}
-	content, err := member.Open()
+	file, err := member.Open()
 	if err != nil {
 		return err
 	}
-	defer func() { _ = content.Close() }()
+	defer func() { _ = file.Close() }()
+	sum := crc32.NewIEEE() // the library skips the comparison with a checksum of 0
+	content := io.TeeReader(file, sum)
 	switch {
 	case t.toStdout:
 		_, err = io.Copy(t.call.Out, content)
-		return err
 	case !t.test:
 		err = t.write(member, content)
 	}
 	if err != nil {
 		return err
 	}
-	_, err = io.Copy(io.Discard, content) // the checksum is compared at the end
-	return err
+	if _, err := io.Copy(io.Discard, content); err != nil {
+		return err
+	}
+	if sum.Sum32() != member.CRC32 {
+		return zip.ErrChecksum
+	}
+	return nil
 }
 
 func (t *tool) write(member *zip.File, content io.Reader) error {
