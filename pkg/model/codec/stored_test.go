@@ -84,9 +84,13 @@ func TestAStoredServiceKeepsItsBytesAndItsDigests(t *testing.T) {
 		s, stored := storedService(t, name)
 		confined, _ := s.Confined(1 << 30)
 		withoutBackups := s.WithBackupOf(project.Service{})
-		require.Equal(t, line, fmt.Sprintln(
-			name, s.Summary().Digest, sum(s.Summary()), sum(s.Outlined()), sum(s.Stop()), sum(s.Start()), sum(confined), sum(withoutBackups),
-		))
+		want := strings.Fields(line)
+		got := []string{name, s.Summary().Digest, sum(s.Summary()), sum(s.Outlined()), sum(s.Stop()), sum(s.Start()), sum(confined), sum(withoutBackups)}
+		if s.IsStopped() { // 0.9.0 left the backup, with its password, in the record of the stop
+			require.Nil(t, withoutBackups.Start().DeclaredTasks.Backup, name)
+			want, got = want[:len(want)-1], got[:len(got)-1]
+		}
+		require.Equal(t, want, got)
 
 		again, err := json.Marshal(s)
 		require.NoError(t, err)
