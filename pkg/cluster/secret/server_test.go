@@ -124,7 +124,7 @@ func TestFetch(t *testing.T) {
 		t.Errorf("past two bad replicas: %q, %v", got, err)
 	}
 	_, err := f.fetch(node, wanted, older, garbled)
-	if text := fmt.Sprint(err); !strings.Contains(text, "update it") || strings.Contains(text, "hunter2") {
+	if text := fmt.Sprint(err); !strings.Contains(text, "404 page not found") || strings.Contains(text, "hunter2") {
 		t.Errorf("only bad replicas: %v", err)
 	}
 	if got, err := f.fetch(node, map[string]string{"db": "newer"}, replica); got != "" || err == nil {

@@ -156,7 +156,9 @@ func (n *node) machine(ctx context.Context, r follower.Request) (reply follower.
 		if err != nil {
 			return reply, err
 		}
-		reply.Failure += n.try(d.Group, next, r)
+		if failure := n.try(d.Group, next, r); failure != "" {
+			reply.Failure, reply.Cause = failure, errcode.Cause{Code: errcode.Crashed, Service: n.broken}
+		}
 	}
 	for group, before := range n.trials {
 		if r.Verb == follower.Try || r.Project != "" && r.Project != group {

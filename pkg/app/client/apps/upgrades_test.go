@@ -13,10 +13,8 @@ import (
 	"github.com/corebox-os/corebox/pkg/app/client/plan"
 	"github.com/corebox-os/corebox/pkg/app/replica/autoupdate"
 	"github.com/corebox-os/corebox/pkg/app/store/keys"
-	"github.com/corebox-os/corebox/pkg/cluster/registry"
 	"github.com/corebox-os/corebox/pkg/cluster/storetest"
 	"github.com/corebox-os/corebox/pkg/model/layout"
-	"github.com/corebox-os/corebox/pkg/model/project"
 	"github.com/corebox-os/corebox/pkg/testbed/need"
 )
 
@@ -176,11 +174,11 @@ func TestAnAutomaticUpdateOfASiteIsATransactionWithItsDatabase(t *testing.T) {
 
 func TestAnAutomaticUpdateOfASiteIsHeldBackWithoutATransaction(t *testing.T) {
 	c := newUndeclaredShop(t)
-	c.put(layout.Live+"n1", encode(registry.Status{Compose: project.BaseAbility}))
+	c.succeed(deploy(func(f *file) { f.Repository, f.Password = "", "postgres://db.example.com/shop" }))
 	c.ageTag("web")
 	warnings := c.followTags()
 	c.changesNothing(func() {
-		const want = `"image web":"its tag has moved, and it is not updated, because a failure would not take the data back: n1 runs an earlier release`
+		const want = `"image web":"its tag has moved, and it is not updated, because a failure would not take the data back: service web names a database`
 		require.Eventually(t, func() bool { return strings.Contains(warnings(), want) }, 5*time.Minute, 100*time.Millisecond)
 	})
 }

@@ -44,7 +44,7 @@ func TestAFailedRollbackNamesTheSnapshotFromBeforeTheUpgrade(t *testing.T) {
 func TestAFailedRestoreNamesTheOtherWays(t *testing.T) {
 	c := newShop(t)
 	c.locked(func() { c.loadsFail = true })
-	require.EqualError(t, c.do(restoreOf("")).err, "cannot restore service db, so nothing has changed: n1: the data of the snapshot does not work: the dump does not load")
+	require.EqualError(t, c.do(restoreOf("")).err, "cannot restore service db, so nothing has changed: n1: the dump does not load")
 
 	c.addSnapshot(c.snapshots[0], "proved", []int{1}, "db", transfer.TrialTag+transfer.Restored)
 	c.addSnapshot(c.snapshots[0], "latest", []int{1}, "db")

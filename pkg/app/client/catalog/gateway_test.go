@@ -16,6 +16,7 @@ import (
 	"github.com/corebox-os/corebox/pkg/app/store/gateway"
 	"github.com/corebox-os/corebox/pkg/app/store/keys"
 	"github.com/corebox-os/corebox/pkg/app/store/records"
+	"github.com/corebox-os/corebox/pkg/model/errcode"
 	"github.com/corebox-os/corebox/pkg/model/layout"
 	"github.com/corebox-os/corebox/pkg/model/project"
 )
@@ -172,7 +173,7 @@ func (kv *gatewayKV) Txn(ctx context.Context, request *pb.TxnRequest, _ ...grpc.
 	kv.requests++
 	reply, err := kv.who.CarryOut(ctx, request)
 	if err != nil {
-		return nil, errors.New(err.Error())
+		return nil, errcode.Of(err).Received(err.Error()) // as it crosses the wire
 	}
 	return reply, nil
 }

@@ -237,6 +237,11 @@ func TestRisksComeFromTheStatesWhateverTheVerb(t *testing.T) {
 	} {
 		for _, verb := range allVerbs() {
 			p := Make(test.facts, Intent{Verb: verb, Overrides: test.overrides})
+			if verb == AutoUpdate && name == "a client of a database is upgraded" { // nobody watches it, so it is a transaction
+				require.Equal(t, "n1", p.Transaction.Node)
+				require.Equal(t, []Kind{Downtime}, kindsOf(p))
+				continue
+			}
 			require.Equal(t, test.want, kindsOf(p), "%s, as %s", name, verb)
 			if test.names != "" {
 				require.Contains(t, p.Risks[0].Text(advice.Words{}, "shop"), test.names, name)
