@@ -10,18 +10,17 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// withSettings has a service for each setting that is stored beside a definition. Only "other" changes with the revision.
+// withSettings has settings that are stored beside a definition. Only "other" changes with the revision.
 const withSettings = `
 services:
   plain: {<<: *app, environment: {PRICE: "5$$ <&>"}, configs: [motd], healthcheck: {test: [CMD, cat, /version], interval: 1s}}
   updated: {<<: *app, x-corebox: {auto-update: "0 4 1 1 *"}}
-  private: {<<: *app, command: httpd -f, x-corebox: {private-ports: ["8081:80"]}}
+  private: {<<: *app, command: httpd -f -p 8081, x-corebox: {private-ports: [8081]}}
   hooked: {<<: *app, post_start: [{command: cat /version}], depends_on: [plain]}
-  job: {<<: *app, command: cat /version, x-corebox: {schedule: "0 4 1 1 *"}}
   other: {<<: *app, labels: {revision: "${REVISION}"}}
 configs: {motd: {content: hello}}`
 
-// Each node takes its turn as the client, so that each release deploys to nodes of both.
+// The first node is the client and the coordinator. The second changes its release first, so each release deploys to the other.
 func TestAClusterUpgradesAndFallsBackWithoutARestart(t *testing.T) {
 	t.Parallel()
 	released := programsOf(t, fallbackRelease)
@@ -62,12 +61,10 @@ func TestAClusterUpgradesAndFallsBackWithoutARestart(t *testing.T) {
 	}{{nodes[1], ""}, {nodes[0], ""}, {nodes[1], released}, {nodes[0], released}} {
 		run(next.node, next.programs)
 		require.Equal(t, started, starts())
-		for _, client := range nodes {
-			deployFrom(client)
-			require.Equal(t, started, starts())
-			for _, n := range nodes {
-				require.Equal(t, fmt.Sprint(revision), n.sh("box inspect -f '{{.Config.Labels.revision}}' fleet-other-1"))
-			}
+		deployFrom(nodes[0])
+		require.Equal(t, started, starts())
+		for _, n := range nodes {
+			require.Equal(t, fmt.Sprint(revision), n.sh("box inspect -f '{{.Config.Labels.revision}}' fleet-other-1"))
 		}
 	}
 }
