@@ -8,7 +8,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/corebox-os/corebox/pkg/app/store/records"
+	"github.com/corebox-os/corebox/pkg/app/rollout"
 )
 
 // deploy returns the command that sets a project, which it writes. Each service has the anchor app.
@@ -179,10 +179,10 @@ func TestImagesOfForgottenRevisionsAreRemoved(t *testing.T) {
 	}
 	revision(0)
 	n.push("app:1", "two")
-	for i := range records.MaxHistory {
+	for i := range rollout.MaxHistory {
 		revision(i + 1)
 	}
 	require.Equal(t, "2", n.sh(images))
-	revision(records.MaxHistory + 1)
+	revision(rollout.MaxHistory + 1)
 	require.Equal(t, "1", n.sh(images))
 }

@@ -16,7 +16,7 @@ import (
 	clientv3 "go.etcd.io/etcd/client/v3"
 
 	"github.com/corebox-os/corebox/pkg/app/rollout"
-	"github.com/corebox-os/corebox/pkg/app/store/keys"
+	"github.com/corebox-os/corebox/pkg/model/layout"
 	"github.com/corebox-os/corebox/pkg/testbed/clustertest"
 )
 
@@ -90,7 +90,7 @@ func TestFiftyNodes(t *testing.T) {
 // lead makes the founder of the cluster the coordinator and the store's leader again. On a busy host, it may have lost either role.
 func (n *node) lead(others []*node) {
 	coordinates := func() error {
-		if name := n.MustRun("kvctl", "get", "--print-value-only", keys.Coordinator); name != n.Name {
+		if name := n.MustRun("kvctl", "get", "--print-value-only", layout.Coordinator); name != n.Name {
 			return fmt.Errorf("%q coordinates", name)
 		}
 		return nil
@@ -121,7 +121,7 @@ func (n *node) lead(others []*node) {
 func (n *node) timeBatches(rollOut func()) []time.Duration {
 	ctx, cancel := context.WithTimeout(n.t.Context(), 10*time.Minute)
 	defer cancel()
-	changes := n.Store().Watch(ctx, keys.Rollouts+"web", clientv3.WithCreatedNotify())
+	changes := n.Store().Watch(ctx, layout.GroupRollouts+"web", clientv3.WithCreatedNotify())
 	<-changes
 	result := make(chan []time.Duration, 1)
 	go func() {

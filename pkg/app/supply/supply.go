@@ -12,8 +12,8 @@ import (
 	"io"
 	"time"
 
+	"github.com/corebox-os/corebox/pkg/app/rollout"
 	"github.com/corebox-os/corebox/pkg/app/store/blobstore"
-	"github.com/corebox-os/corebox/pkg/app/store/records"
 	"github.com/corebox-os/corebox/pkg/box/projectdir"
 	"github.com/corebox-os/corebox/pkg/cluster/local"
 	"github.com/corebox-os/corebox/pkg/model/project"
@@ -56,7 +56,7 @@ func GetImages(ctx context.Context, root local.Root, group string, services []pr
 // GetRepository returns a service with only what its repository needs, and gets restic's image. The replicas
 // give out its definition only if the node is to run it.
 func GetRepository(ctx context.Context, root local.Root, group, definitionID string) (s project.Service, err error) {
-	if !records.IsHex(definitionID, 32) {
+	if !rollout.IsHex(definitionID, 32) {
 		return s, errors.New("the ID of the service's definition is invalid")
 	}
 	f, err := NewFetcher(projectdir.Local{Root: string(root), Group: group})

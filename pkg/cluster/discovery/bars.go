@@ -15,6 +15,7 @@ import (
 
 	"github.com/corebox-os/corebox/pkg/box/projectdir"
 	"github.com/corebox-os/corebox/pkg/cluster/discovery/internal/registrar"
+	"github.com/corebox-os/corebox/pkg/cluster/keyspace"
 	"github.com/corebox-os/corebox/pkg/cluster/mirror"
 	"github.com/corebox-os/corebox/pkg/model/layout"
 	"github.com/corebox-os/corebox/pkg/model/project"
@@ -103,7 +104,7 @@ func (d *daemon) afterBars(ctx context.Context, session registrar.Session) regis
 // followBars lifts a bar that a revert has made needless. The node's replica may lag, so the
 // revisions keep it from undoing what a session has read.
 func (d *daemon) followBars(ctx context.Context) {
-	mirror.Follow(ctx, d.Store, mirror.Range{Key: layout.Bars + d.Node}, mirror.Follower{
+	mirror.Follow(ctx, d.Store, keyspace.Range{Key: layout.Bars + d.Node}, mirror.Follower{
 		Load: func() (func(*mvccpb.KeyValue), func()) {
 			return func(*mvccpb.KeyValue) {}, func() { d.rereadBars(ctx) }
 		},

@@ -7,6 +7,7 @@ import (
 	clientv3 "go.etcd.io/etcd/client/v3"
 
 	"github.com/corebox-os/corebox/pkg/cluster/discovery/internal/zone"
+	"github.com/corebox-os/corebox/pkg/cluster/keyspace"
 	"github.com/corebox-os/corebox/pkg/cluster/mirror"
 	"github.com/corebox-os/corebox/pkg/model/service"
 )
@@ -15,7 +16,7 @@ import (
 // quorum, and skips keys that are not instances.
 func List(ctx context.Context, store *clientv3.Client, name string) ([]service.Instance, error) {
 	services := zone.Services{}
-	_, err := mirror.Read(ctx, store, mirror.Prefix(service.KeyPrefix(name)), 0, func(kv *mvccpb.KeyValue) error {
+	_, err := mirror.Read(ctx, store, keyspace.Prefix(service.KeyPrefix(name)), 0, func(kv *mvccpb.KeyValue) error {
 		_ = applyService(services, kv) // noded logs it
 		return nil
 	})
@@ -26,7 +27,7 @@ func List(ctx context.Context, store *clientv3.Client, name string) ([]service.I
 // each reconnection. It returns when ctx ends.
 func Watch(ctx context.Context, store *clientv3.Client, name string, changed func([]service.Instance)) {
 	var services zone.Services
-	mirror.Follow(ctx, store, mirror.Prefix(service.KeyPrefix(name)), mirror.Follower{
+	mirror.Follow(ctx, store, keyspace.Prefix(service.KeyPrefix(name)), mirror.Follower{
 		Load: func() (func(*mvccpb.KeyValue), func()) {
 			services = zone.Services{}
 			return func(kv *mvccpb.KeyValue) { _ = applyService(services, kv) }, func() { changed(services.All()) }

@@ -10,6 +10,7 @@ import (
 	clientv3 "go.etcd.io/etcd/client/v3"
 
 	"github.com/corebox-os/corebox/pkg/cluster/discovery/internal/lockqueue"
+	"github.com/corebox-os/corebox/pkg/cluster/keyspace"
 	"github.com/corebox-os/corebox/pkg/cluster/mirror"
 	"github.com/corebox-os/corebox/pkg/model/layout"
 )
@@ -32,7 +33,7 @@ func FollowFloating(ctx context.Context, store *clientv3.Client, changed func(ma
 			changed(now)
 		}
 	}
-	mirror.Follow(ctx, store, mirror.Prefix(layout.Locks), mirror.Follower{
+	mirror.Follow(ctx, store, keyspace.Prefix(layout.Locks), mirror.Follower{
 		Load: func() (func(*mvccpb.KeyValue), func()) {
 			fresh := map[string]lockqueue.Entry{}
 			commit := func() {

@@ -11,6 +11,7 @@ import (
 	"go.etcd.io/etcd/api/v3/mvccpb"
 
 	"github.com/corebox-os/corebox/pkg/cluster/discovery/internal/zone"
+	"github.com/corebox-os/corebox/pkg/cluster/keyspace"
 	"github.com/corebox-os/corebox/pkg/cluster/mirror"
 	"github.com/corebox-os/corebox/pkg/cluster/registry"
 	"github.com/corebox-os/corebox/pkg/model/layout"
@@ -25,7 +26,7 @@ func (d *daemon) followServices(ctx context.Context) {
 			d.Log.WithError(err).Warn("ignoring a key that is not a service")
 		}
 	}
-	mirror.Follow(ctx, d.Store, mirror.Prefix(service.Prefix), mirror.Follower{
+	mirror.Follow(ctx, d.Store, keyspace.Prefix(service.Prefix), mirror.Follower{
 		Load: func() (func(*mvccpb.KeyValue), func()) {
 			services := zone.Services{}
 			return func(kv *mvccpb.KeyValue) { apply(services, kv) }, func() {
@@ -60,7 +61,7 @@ func (d *daemon) followNodes(ctx context.Context) {
 			}
 		}
 	}
-	mirror.Follow(ctx, d.Store, mirror.Prefix(layout.Nodes), mirror.Follower{
+	mirror.Follow(ctx, d.Store, keyspace.Prefix(layout.Nodes), mirror.Follower{
 		Load: func() (func(*mvccpb.KeyValue), func()) {
 			nodes := zone.Nodes{}
 			return func(kv *mvccpb.KeyValue) { apply(nodes, kv) }, func() {

@@ -14,15 +14,13 @@ import (
 	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
 	"google.golang.org/grpc"
 
+	"github.com/corebox-os/corebox/pkg/cluster/keyspace"
 	"github.com/corebox-os/corebox/pkg/cluster/pki"
 	"github.com/corebox-os/corebox/pkg/model/layout"
 )
 
-const (
-	txnMethod = "/etcdserverpb.KV/Txn"
-	// maxOps is the store's limit for a transaction, less the operation within a conditional event.
-	maxOps = 127
-)
+// maxOps is the store's limit for a transaction, less the operation within a conditional event.
+const maxOps = 127
 
 // AuthorOf returns an event with the name and the role of a certificate, which may be nil.
 func AuthorOf(leaf *x509.Certificate) Event {
@@ -43,7 +41,7 @@ func AuthorOf(leaf *x509.Certificate) Event {
 func Interceptor(certificate func() *x509.Certificate) grpc.UnaryClientInterceptor {
 	return func(ctx context.Context, method string, request, reply any, conn *grpc.ClientConn, invoke grpc.UnaryInvoker, options ...grpc.CallOption) error {
 		c := causeOf(ctx)
-		txn := asTxn(request)
+		txn := keyspace.AsTxn(request)
 		changes := c.changes(txn)
 		if len(changes) == 0 {
 			return invoke(ctx, method, request, reply, conn, options...)
@@ -58,7 +56,7 @@ func Interceptor(certificate func() *x509.Certificate) grpc.UnaryClientIntercept
 			ops = append(ops, storing(e, holder, changes[i].deleted))
 		}
 		response := new(pb.TxnResponse)
-		err := invoke(ctx, txnMethod, &pb.TxnRequest{Compare: txn.Compare, Success: ops, Failure: txn.Failure}, response, conn, options...)
+		err := invoke(ctx, keyspace.TxnMethod, &pb.TxnRequest{Compare: txn.Compare, Success: ops, Failure: txn.Failure}, response, conn, options...)
 		isFull := errors.Is(rpctypes.Error(err), rpctypes.ErrNoSpace) // a deletion must still make space
 		if len(txn.Success) > 0 && (isFull || lacksInbox(holder, err)) {
 			return invoke(ctx, method, request, reply, conn, options...)
@@ -72,34 +70,8 @@ func Interceptor(certificate func() *x509.Certificate) grpc.UnaryClientIntercept
 			}
 			response.Responses = response.Responses[:len(txn.Success)]
 		}
-		fillReply(reply, response)
+		keyspace.FillReply(reply, response)
 		return nil
-	}
-}
-
-// asTxn returns nil for a request that cannot write. gRPC gives an interceptor no more precise type.
-func asTxn(request any) *pb.TxnRequest {
-	switch r := request.(type) {
-	case *pb.TxnRequest:
-		return r
-	case *pb.PutRequest:
-		return &pb.TxnRequest{Success: []*pb.RequestOp{{Request: &pb.RequestOp_RequestPut{RequestPut: r}}}}
-	case *pb.DeleteRangeRequest:
-		return &pb.TxnRequest{Success: []*pb.RequestOp{{Request: &pb.RequestOp_RequestDeleteRange{RequestDeleteRange: r}}}}
-	}
-	return nil
-}
-
-// fillReply undoes asTxn.
-func fillReply(reply any, response *pb.TxnResponse) {
-	switch r := reply.(type) {
-	case *pb.TxnResponse:
-		r.Header, r.Succeeded, r.Responses = response.Header, response.Succeeded, response.Responses
-	case *pb.PutResponse:
-		r.Header, r.PrevKv = response.Header, response.Responses[0].GetResponsePut().GetPrevKv()
-	case *pb.DeleteRangeResponse:
-		deletion := response.Responses[0].GetResponseDeleteRange()
-		r.Header, r.Deleted, r.PrevKvs = response.Header, deletion.GetDeleted(), deletion.GetPrevKvs()
 	}
 }
 
@@ -109,9 +81,8 @@ func (c cause) changes(txn *pb.TxnRequest) []change {
 		return nil
 	}
 	if c.event.Target != "" {
-		writes := func(op *pb.RequestOp) bool { return op.GetRequestRange() == nil }
 		isRecord := len(txn.Success)+len(txn.Failure)+len(txn.Compare) == 0
-		if isRecord || slices.ContainsFunc(txn.Success, writes) {
+		if isRecord || keyspace.Writes(txn.Success) {
 			return []change{{verb: "set", target: c.event.Target}}
 		}
 		return nil

@@ -13,6 +13,7 @@ import (
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
+	"github.com/corebox-os/corebox/pkg/cluster/keyspace"
 	"github.com/corebox-os/corebox/pkg/model/layout"
 )
 
@@ -20,7 +21,7 @@ func TestANodeDrainsItselfBesideAReplicaWithoutAnInbox(t *testing.T) {
 	leaf := &x509.Certificate{Subject: pkix.Name{CommonName: "n2", Organization: []string{string(layout.Node)}}}
 	var sent [][]*pb.RequestOp
 	replica := func(_ context.Context, _ string, request, _ any, _ *grpc.ClientConn, _ ...grpc.CallOption) error {
-		ops := asTxn(request).Success
+		ops := keyspace.AsTxn(request).Success
 		sent = append(sent, ops)
 		if strings.HasPrefix(writtenKey(ops[len(ops)-1]), layout.EventInbox) {
 			return status.Error(codes.PermissionDenied, "permission denied")

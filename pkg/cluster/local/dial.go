@@ -25,6 +25,7 @@ import (
 	"google.golang.org/grpc/status"
 
 	"github.com/corebox-os/corebox/pkg/cluster/events"
+	"github.com/corebox-os/corebox/pkg/cluster/keyspace"
 	"github.com/corebox-os/corebox/pkg/cluster/pki"
 	"github.com/corebox-os/corebox/pkg/kv/quorum"
 	"github.com/corebox-os/corebox/pkg/model/layout"
@@ -145,7 +146,8 @@ func (a Access) TLS() *tls.Config {
 	}
 }
 
-// Dial returns a client, which connects in the background. It stores an event with each change of the cluster.
+// Dial returns a client, which connects in the background. It stores an event with each change of the cluster,
+// and obeys the fences of a context.
 func (a Access) Dial(options ...grpc.DialOption) (*clientv3.Client, error) {
 	if a.DialContext != nil {
 		dial := func(ctx context.Context, address string) (net.Conn, error) { return a.DialContext(ctx, "tcp", address) }
@@ -154,7 +156,7 @@ func (a Access) Dial(options ...grpc.DialOption) (*clientv3.Client, error) {
 	if a.Interceptor != nil {
 		options = append([]grpc.DialOption{grpc.WithChainUnaryInterceptor(a.Interceptor)}, options...)
 	}
-	options = append(options, grpc.WithChainUnaryInterceptor(events.Interceptor(a.leaf)))
+	options = append(options, grpc.WithChainUnaryInterceptor(events.Interceptor(a.leaf), keyspace.Interceptor))
 	retry := backoff.Config{BaseDelay: 100 * time.Millisecond, Multiplier: 1.6, Jitter: 0.2, MaxDelay: 2 * time.Second}
 	config := clientv3.Config{
 		Endpoints: a.Endpoints, Logger: zap.NewNop(), DialKeepAliveTime: 10 * time.Second, DialKeepAliveTimeout: 10 * time.Second,

@@ -17,6 +17,7 @@ import (
 	"google.golang.org/grpc"
 
 	"github.com/corebox-os/corebox/pkg/base/clock"
+	"github.com/corebox-os/corebox/pkg/cluster/keyspace"
 )
 
 const (
@@ -24,20 +25,14 @@ const (
 	readTimeout = 10 * time.Second
 )
 
-// A Range is the keys from Key up to End, or Key alone if End is empty.
-type Range struct{ Key, End string }
-
-// Prefix returns the range of the keys that begin with prefix.
-func Prefix(prefix string) Range { return Range{prefix, clientv3.GetPrefixRangeEnd(prefix)} }
-
 // Read calls each for the keys of a range, in order, as they were at a revision; 0 is the
 // latest. It returns that revision.
-func Read(ctx context.Context, client *clientv3.Client, r Range, revision int64, each func(*mvccpb.KeyValue) error) (int64, error) {
+func Read(ctx context.Context, client *clientv3.Client, r keyspace.Range, revision int64, each func(*mvccpb.KeyValue) error) (int64, error) {
 	mark, err := read(ctx, client, r, revision, each)
 	return mark.revision, err
 }
 
-func read(ctx context.Context, client *clientv3.Client, r Range, revision int64, each func(*mvccpb.KeyValue) error) (bookmark, error) {
+func read(ctx context.Context, client *clientv3.Client, r keyspace.Range, revision int64, each func(*mvccpb.KeyValue) error) (bookmark, error) {
 	var mark bookmark
 	for from := r.Key; ; {
 		limited, cancel := context.WithTimeout(ctx, readTimeout)
@@ -70,18 +65,18 @@ var ErrBehind = errors.New("the store is behind the revision that was read")
 // Await returns when one of the keys has been written after a revision, or with the error that
 // ended the watch. Either way the caller has to read again.
 func Await(ctx context.Context, client *clientv3.Client, revision int64, keys ...string) error {
-	var ranges []Range
+	var ranges []keyspace.Range
 	for _, key := range keys {
-		ranges = append(ranges, Range{Key: key})
+		ranges = append(ranges, keyspace.Range{Key: key})
 	}
 	return Watch(ctx, client, ranges, revision, func([]*mvccpb.Event) bool { return false })
 }
 
 // AwaitBelow is Await for the keys with some prefixes.
 func AwaitBelow(ctx context.Context, client *clientv3.Client, revision int64, prefixes ...string) error {
-	var ranges []Range
+	var ranges []keyspace.Range
 	for _, prefix := range prefixes {
-		ranges = append(ranges, Prefix(prefix))
+		ranges = append(ranges, keyspace.Prefix(prefix))
 	}
 	return Watch(ctx, client, ranges, revision, func([]*mvccpb.Event) bool { return false })
 }
@@ -89,7 +84,7 @@ func AwaitBelow(ctx context.Context, client *clientv3.Client, revision int64, pr
 // Watch calls each with the changes to ranges after a revision, until each returns false or
 // the stream breaks. Unlike clientv3's watcher it does not resume: the store behind a new
 // connection may have been replaced or restored, so the caller has to read again.
-func Watch(ctx context.Context, client *clientv3.Client, ranges []Range, revision int64, each func([]*mvccpb.Event) bool) error {
+func Watch(ctx context.Context, client *clientv3.Client, ranges []keyspace.Range, revision int64, each func([]*mvccpb.Event) bool) error {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	if len(client.Endpoints()) > 1 {
@@ -122,6 +117,23 @@ func Watch(ctx context.Context, client *clientv3.Client, ranges []Range, revisio
 	}
 }
 
+// Keep calls visit now, and after each change of a copy that is loaded. It returns the first error.
+func Keep(ctx context.Context, client *clientv3.Client, c *keyspace.Copy, visit func() error) error {
+	failure := visit()
+	if failure != nil {
+		return failure
+	}
+	err := Watch(ctx, client, c.Ranges, c.Loaded, func(events []*mvccpb.Event) bool {
+		c.Apply(events)
+		failure = visit()
+		return failure == nil
+	})
+	if err != nil {
+		return fmt.Errorf("cannot watch the store: %w", err)
+	}
+	return failure
+}
+
 // A Follower keeps a copy of a range up to date.
 type Follower struct {
 	// Load returns a function that takes each key of a fresh read, and one that is called
@@ -133,14 +145,14 @@ type Follower struct {
 }
 
 // Follow runs f until ctx ends.
-func Follow(ctx context.Context, client *clientv3.Client, r Range, f Follower) {
+func Follow(ctx context.Context, client *clientv3.Client, r keyspace.Range, f Follower) {
 	const shortest, longest = 100 * time.Millisecond, 5 * time.Second
 	var mark bookmark
 	for pause := shortest; ; pause = min(2*pause, longest) {
 		err := f.position(ctx, client, r, &mark)
 		if err == nil {
 			began := time.Now()
-			err = Watch(ctx, client, []Range{r}, mark.revision, func(events []*mvccpb.Event) bool {
+			err = Watch(ctx, client, []keyspace.Range{r}, mark.revision, func(events []*mvccpb.Event) bool {
 				mark.advance(events)
 				f.Change(events)
 				return true
@@ -162,7 +174,7 @@ func Follow(ctx context.Context, client *clientv3.Client, r Range, f Follower) {
 }
 
 // position makes the copy one that the store has at mark.revision. It reads the range only if it must.
-func (f Follower) position(ctx context.Context, client *clientv3.Client, r Range, mark *bookmark) error {
+func (f Follower) position(ctx context.Context, client *clientv3.Client, r keyspace.Range, mark *bookmark) error {
 	resumed, err := mark.resume(ctx, client, r)
 	if resumed || err != nil {
 		return err

@@ -8,6 +8,8 @@ import (
 	"go.etcd.io/etcd/api/v3/mvccpb"
 	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
 	clientv3 "go.etcd.io/etcd/client/v3"
+
+	"github.com/corebox-os/corebox/pkg/cluster/keyspace"
 )
 
 // A bookmark describes a copy of a range well enough to ask a member whether it has the same.
@@ -46,7 +48,7 @@ func (b *bookmark) advance(events []*mvccpb.Event) {
 
 // resume reports whether the store has the copy, so that a watch can go on from b.revision.
 // A copy that fits into one response is not worth the question.
-func (b *bookmark) resume(ctx context.Context, client *clientv3.Client, r Range) (bool, error) {
+func (b *bookmark) resume(ctx context.Context, client *clientv3.Client, r keyspace.Range) (bool, error) {
 	if b.count <= page {
 		return false, nil
 	}
@@ -61,7 +63,7 @@ func (b *bookmark) resume(ctx context.Context, client *clientv3.Client, r Range)
 }
 
 // matches compares the copy with the range at a revision; 0 is the latest, which then becomes b's.
-func (b *bookmark) matches(ctx context.Context, client *clientv3.Client, r Range, revision int64) (bool, error) {
+func (b *bookmark) matches(ctx context.Context, client *clientv3.Client, r keyspace.Range, revision int64) (bool, error) {
 	ctx, cancel := context.WithTimeout(ctx, readTimeout)
 	defer cancel()
 	newestAt := revision

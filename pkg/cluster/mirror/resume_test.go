@@ -11,6 +11,7 @@ import (
 	"go.etcd.io/etcd/api/v3/mvccpb"
 	clientv3 "go.etcd.io/etcd/client/v3"
 
+	"github.com/corebox-os/corebox/pkg/cluster/keyspace"
 	"github.com/corebox-os/corebox/pkg/cluster/storetest"
 )
 
@@ -49,16 +50,16 @@ func (f *followed) catchUp(mark *bookmark, keys map[string]string) (reloaded boo
 		return func(kv *mvccpb.KeyValue) { keys[string(kv.Key)] = string(kv.Value) }, func() { reloaded = true }
 	}}
 	client := f.store.Client()
-	if err := follower.position(ctx, client, Prefix("/"), mark); err != nil {
+	if err := follower.position(ctx, client, keyspace.Prefix("/"), mark); err != nil {
 		f.Fatal(err)
 	}
 	want := map[string]string{}
-	_, err := Read(ctx, client, Prefix("/"), 0, func(kv *mvccpb.KeyValue) error {
+	_, err := Read(ctx, client, keyspace.Prefix("/"), 0, func(kv *mvccpb.KeyValue) error {
 		want[string(kv.Key)] = string(kv.Value)
 		return nil
 	})
 	if err == nil && !maps.Equal(keys, want) {
-		err = Watch(ctx, client, []Range{Prefix("/")}, mark.revision, func(events []*mvccpb.Event) bool {
+		err = Watch(ctx, client, []keyspace.Range{keyspace.Prefix("/")}, mark.revision, func(events []*mvccpb.Event) bool {
 			mark.advance(events)
 			for _, event := range events {
 				keys[string(event.Kv.Key)] = string(event.Kv.Value)

@@ -8,8 +8,15 @@ import (
 
 	clientv3 "go.etcd.io/etcd/client/v3"
 
+	"github.com/corebox-os/corebox/pkg/cluster/keyspace"
 	"github.com/corebox-os/corebox/pkg/model/finding"
 	"github.com/corebox-os/corebox/pkg/model/layout"
+)
+
+// The records of the nodes, and the statuses of those that are up, by name.
+const (
+	Nodes keyspace.Map[Node]   = layout.Nodes
+	Live  keyspace.Map[Status] = layout.Live
 )
 
 // List returns all nodes, sorted by name, and the revision that it read. With

@@ -4,12 +4,15 @@ import (
 	"net/netip"
 	"time"
 
+	"github.com/corebox-os/corebox/pkg/model/permit"
 	"github.com/corebox-os/corebox/pkg/node/tunnel"
 )
 
 // Observations are the parts of a Status that noded's components contribute.
 type Observations struct {
 	Drain Drain `json:"drain,omitzero"`
+	// Permit is what the node asks the coordinator for, or has got.
+	Permit permit.Request `json:"permit,omitzero"`
 	// Unreachable lists the nodes that this one, a replica, cannot connect to.
 	Unreachable []Unreachable `json:"unreachable,omitempty"`
 	Backup      Backup        `json:"backup,omitzero"` // of the replica that leads the store

@@ -12,10 +12,10 @@ import (
 
 	"github.com/corebox-os/corebox/pkg/app/node/follower"
 	"github.com/corebox-os/corebox/pkg/app/rollout"
-	"github.com/corebox-os/corebox/pkg/app/store/keys"
 	"github.com/corebox-os/corebox/pkg/box/confine"
 	"github.com/corebox-os/corebox/pkg/box/projectdir"
 	"github.com/corebox-os/corebox/pkg/model/egress"
+	"github.com/corebox-os/corebox/pkg/model/layout"
 	"github.com/corebox-os/corebox/pkg/model/project"
 	"github.com/corebox-os/corebox/pkg/model/service"
 )
@@ -104,7 +104,7 @@ func (c *confinedPorts) follow(ctx context.Context, group string) {
 		}
 	}
 	c.tasks.Go(func() {
-		followRecords(ctx, c.env, keys.Rollouts+group, func(now map[string]rollout.Rollout) { update(func() { rollouts = now }) })
+		followRecords(ctx, c.env, layout.GroupRollouts+group, func(now map[string]rollout.Rollout) { update(func() { rollouts = now }) })
 	})
 	c.tasks.Go(func() {
 		followRecords(ctx, c.env, service.Prefix+registeredName(group, ""), func(now map[string]service.Instance) { update(func() { instances = now }) })

@@ -12,12 +12,12 @@ import (
 
 	"github.com/corebox-os/corebox/pkg/app/node/follower"
 	"github.com/corebox-os/corebox/pkg/app/rollout"
-	"github.com/corebox-os/corebox/pkg/app/store/keys"
 	"github.com/corebox-os/corebox/pkg/box/confine"
 	"github.com/corebox-os/corebox/pkg/box/projectdir"
 	"github.com/corebox-os/corebox/pkg/cluster/local"
 	"github.com/corebox-os/corebox/pkg/cluster/storetest"
 	"github.com/corebox-os/corebox/pkg/model/egress"
+	"github.com/corebox-os/corebox/pkg/model/layout"
 	"github.com/corebox-os/corebox/pkg/model/project"
 	"github.com/corebox-os/corebox/pkg/model/service"
 	"github.com/corebox-os/corebox/pkg/node/provision"
@@ -48,7 +48,7 @@ func TestThePortsOfAnApplicationAreFollowedWhileItIsConfined(t *testing.T) {
 	f.Store = storetest.Start(t).Client()
 	root := string(f.Root)
 	revision := rollout.Revision{Services: []project.Placement{{Name: "db"}}}
-	get(f.Store.Put(t.Context(), keys.Rollouts+"copy", string(get(json.Marshal(rollout.Rollout{Target: revision})))))
+	get(f.Store.Put(t.Context(), layout.GroupRollouts+"copy", string(get(json.Marshal(rollout.Rollout{Target: revision})))))
 	awaitPort := func(port uint16) {
 		i := service.Instance{Service: "copy-db", Node: "n2", ID: "db", Addresses: []netip.Addr{netip.MustParseAddr("192.0.2.2")}, Port: port, Protocol: service.TCP}
 		get(f.Store.Put(t.Context(), i.Key(), i.Encode()))

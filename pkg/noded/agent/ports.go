@@ -14,6 +14,7 @@ import (
 	"github.com/corebox-os/corebox/pkg/base/cadence"
 	"github.com/corebox-os/corebox/pkg/base/clock"
 	"github.com/corebox-os/corebox/pkg/cluster/authority"
+	"github.com/corebox-os/corebox/pkg/cluster/keyspace"
 	"github.com/corebox-os/corebox/pkg/cluster/local"
 	"github.com/corebox-os/corebox/pkg/cluster/mirror"
 	"github.com/corebox-os/corebox/pkg/model/finding"
@@ -68,7 +69,7 @@ func followDemand(ctx context.Context, env *Env, host firewall.Host) error {
 	count := func() { edits.update(func(n int) int { return n + 1 }) }
 	for _, prefix := range authority.DemandPrefixes() {
 		following.Go(func() {
-			mirror.Follow(ctx, store, mirror.Prefix(prefix), mirror.Follower{
+			mirror.Follow(ctx, store, keyspace.Prefix(prefix), mirror.Follower{
 				Load:   func() (func(*mvccpb.KeyValue), func()) { return func(*mvccpb.KeyValue) {}, count },
 				Change: func([]*mvccpb.Event) { count() },
 				Failed: func(error) {}, // the session reports it

@@ -8,6 +8,7 @@ import (
 
 	"go.etcd.io/etcd/api/v3/mvccpb"
 
+	"github.com/corebox-os/corebox/pkg/cluster/keyspace"
 	"github.com/corebox-os/corebox/pkg/cluster/mirror"
 )
 
@@ -24,7 +25,7 @@ func followRecords[T any](ctx context.Context, env *Env, prefix string, changed 
 		}
 		into[name] = value
 	}
-	mirror.Follow(ctx, env.Store, mirror.Prefix(prefix), mirror.Follower{
+	mirror.Follow(ctx, env.Store, keyspace.Prefix(prefix), mirror.Follower{
 		Load: func() (func(*mvccpb.KeyValue), func()) {
 			fresh := map[string]T{}
 			commit := func() {

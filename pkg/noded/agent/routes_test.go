@@ -157,14 +157,14 @@ func newPorts(t *testing.T) ports {
 	store := storetest.Start(t).Client()
 	db := project.Placement{Name: "db", DataNode: project.DataNode{Node: callertest.Name, Machine: "m1"}}
 	manifest := project.Manifest{Compose: project.Format, Services: []project.Entry{{Placement: db, DefinitionID: shopsDefinition, Blobs: []string{shopsBlob}}}}.Encode()
-	revision := rollout.Revision{Number: 1, Digest: records.Digest(manifest), Services: []project.Placement{db}}
+	revision := rollout.Revision{Number: 1, Digest: rollout.Digest(manifest), Services: []project.Placement{db}}
 	for key, value := range map[string]string{
 		layout.Trust:                             string(get(json.Marshal(c.Trust))),
 		layout.Nodes + callertest.Name:           `{"name":"n1","id":"` + callertest.ID + `","machineID":"m1"}`,
 		layout.Nodes + "n2":                      `{"name":"n2","id":"id-of-n2","machineID":"m2"}`,
 		keys.Document("shop", revision.Digest):   string(manifest),
 		keys.Definition("shop", shopsDefinition): string(project.Pack(get(json.Marshal(project.Service{Images: []project.Image{shopsImage}})))),
-		keys.Rollouts + "shop":                   records.Encode(rollout.Rollout{Target: revision}),
+		layout.GroupRollouts + "shop":            records.Encode(rollout.Rollout{Target: revision}),
 	} {
 		get(store.Put(t.Context(), key, value))
 	}

@@ -79,7 +79,7 @@ func (s *soakEnds) batches(ctx context.Context) (_ map[string]rollout.Batch, may
 	batches, soaks := map[string]rollout.Batch{}, workload.Node{Root: s.env.Root}.Soaks()
 	for _, soak := range soaks {
 		var r rollout.Rollout
-		if keys.GetJSON(ctx, s.env.Store, keys.Rollouts+soak.Group, &r) == nil {
+		if keys.GetJSON(ctx, s.env.Store, layout.GroupRollouts+soak.Group, &r) == nil {
 			batches[soak.Group] = r.Batch
 		}
 	}

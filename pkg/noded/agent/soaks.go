@@ -9,6 +9,7 @@ import (
 	"github.com/corebox-os/corebox/pkg/app/rollout"
 	"github.com/corebox-os/corebox/pkg/app/store/keys"
 	"github.com/corebox-os/corebox/pkg/model/finding"
+	"github.com/corebox-os/corebox/pkg/model/layout"
 	"github.com/corebox-os/corebox/pkg/model/project"
 	"github.com/corebox-os/corebox/pkg/node/provision"
 )
@@ -102,6 +103,6 @@ func (s soaks) isOver(ctx context.Context, group, digest string) bool {
 	ctx, cancel := context.WithTimeout(ctx, soakInterval)
 	defer cancel()
 	var r rollout.Rollout
-	err := keys.GetJSON(ctx, s.env.Store, keys.Rollouts+group, &r)
+	err := keys.GetJSON(ctx, s.env.Store, layout.GroupRollouts+group, &r)
 	return err == nil && !r.HasCanary(s.env.Name, project.ParseAssignmentRef(digest))
 }

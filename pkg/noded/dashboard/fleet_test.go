@@ -9,7 +9,6 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/corebox-os/corebox/pkg/app/rollout"
-	"github.com/corebox-os/corebox/pkg/app/store/keys"
 	"github.com/corebox-os/corebox/pkg/cluster/registry"
 	"github.com/corebox-os/corebox/pkg/model/layout"
 	"github.com/corebox-os/corebox/pkg/model/project"
@@ -32,8 +31,8 @@ func TestARolloutTo200NodesFitsAScreen(t *testing.T) {
 		putJSON(f, layout.Live+name, registry.Status{Compose: project.OwnAbility})
 		putJSON(f, layout.Progress+name, progress)
 	}
-	putJSON(f, keys.Rollouts+"web", rollout.Rollout{Target: f.revision(8, "new", ""), Stable: f.revision(7, "old", ""), Phase: rollout.Rolling})
-	putJSON(f, keys.Pauses+"web", rollout.Pause{Digest: "new"})
+	putJSON(f, layout.GroupRollouts+"web", rollout.Rollout{Target: f.revision(8, "new", ""), Stable: f.revision(7, "old", ""), Phase: rollout.Rolling})
+	putJSON(f, layout.Pauses+"web", rollout.Pause{Digest: "new"})
 	b := webdriver.New(t, 1280, 800)
 	b.Open(f.server.URL())
 	b.Sees("#group-web", "100 current, 50 applying, 49 waiting, 1 failed")

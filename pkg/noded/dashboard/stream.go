@@ -20,6 +20,7 @@ import (
 	"github.com/corebox-os/corebox/pkg/base/clock"
 	"github.com/corebox-os/corebox/pkg/cluster/discovery"
 	"github.com/corebox-os/corebox/pkg/cluster/events"
+	"github.com/corebox-os/corebox/pkg/cluster/keyspace"
 	"github.com/corebox-os/corebox/pkg/cluster/mirror"
 	"github.com/corebox-os/corebox/pkg/model/layout"
 	"github.com/corebox-os/corebox/pkg/model/service"
@@ -158,12 +159,12 @@ func (s *Server) follow(ctx context.Context, keys *browser, send func(message) e
 }
 
 // watched returns the ranges that the page shows.
-func watched(keys *browser) (ranges []mirror.Range) {
+func watched(keys *browser) (ranges []keyspace.Range) {
 	for _, prefix := range append(overview.Prefixes(), layout.Rollouts, layout.Services, layout.Events) {
-		ranges = append(ranges, mirror.Prefix(prefix))
+		ranges = append(ranges, keyspace.Prefix(prefix))
 	}
 	for _, span := range keys.spans() {
-		ranges = append(ranges, mirror.Range{Key: span.start, End: span.end})
+		ranges = append(ranges, keyspace.Range{Key: span.start, End: span.end})
 	}
 	return ranges
 }

@@ -13,6 +13,7 @@ import (
 
 	"github.com/corebox-os/corebox/pkg/base/clock"
 	"github.com/corebox-os/corebox/pkg/box/rehearsal"
+	"github.com/corebox-os/corebox/pkg/cluster/keyspace"
 	"github.com/corebox-os/corebox/pkg/cluster/mirror"
 	"github.com/corebox-os/corebox/pkg/cluster/notifyconf"
 	"github.com/corebox-os/corebox/pkg/model/finding"
@@ -99,8 +100,8 @@ func (n *notifier) pause(ctx context.Context, s stored) {
 		defer cancel()
 		ctx = limited
 	}
-	keys := []mirror.Range{mirror.Prefix(layout.Notifications), mirror.Prefix(layout.FormatKey)}  // see mark
-	_ = mirror.Watch(ctx, n.store, keys, s.revision, func([]*mvccpb.Event) bool { return false }) // the caller reads again
+	keys := []keyspace.Range{keyspace.Prefix(layout.Notifications), keyspace.Prefix(layout.FormatKey)} // see mark
+	_ = mirror.Watch(ctx, n.store, keys, s.revision, func([]*mvccpb.Event) bool { return false })      // the caller reads again
 }
 
 func (n *notifier) round(ctx context.Context, s stored, now time.Time) {

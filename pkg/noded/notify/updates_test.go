@@ -11,7 +11,6 @@ import (
 	"github.com/corebox-os/corebox/pkg/app/client/catalog"
 	"github.com/corebox-os/corebox/pkg/app/client/plan"
 	"github.com/corebox-os/corebox/pkg/app/rollout"
-	"github.com/corebox-os/corebox/pkg/app/store/keys"
 	"github.com/corebox-os/corebox/pkg/app/store/records"
 	"github.com/corebox-os/corebox/pkg/app/store/upgrades"
 	"github.com/corebox-os/corebox/pkg/cluster/notifyconf"
@@ -32,8 +31,8 @@ func TestEachSuccessfulUpdateArrivesOnce(t *testing.T) {
 		if phase == rollout.Done {
 			state.Stable = r
 		}
-		f.put(keys.Specs+"shop", records.Encode(group))
-		f.put(keys.Rollouts+"shop", records.Encode(state))
+		f.put(layout.Specs+"shop", records.Encode(group))
+		f.put(layout.GroupRollouts+"shop", records.Encode(state))
 	}
 	a := f.replica("a")
 	store(project.AutoUpdateAuthor, rollout.Done, oldestUpdate)

@@ -22,6 +22,7 @@ import (
 	"github.com/corebox-os/corebox/pkg/base/version"
 	"github.com/corebox-os/corebox/pkg/cluster/authority"
 	"github.com/corebox-os/corebox/pkg/cluster/enroll"
+	"github.com/corebox-os/corebox/pkg/cluster/keyspace"
 	"github.com/corebox-os/corebox/pkg/cluster/local"
 	"github.com/corebox-os/corebox/pkg/cluster/mirror"
 	"github.com/corebox-os/corebox/pkg/cluster/pki"
@@ -182,7 +183,7 @@ func (s *Simulated) Follow(ctx context.Context, seen func(service string, exists
 	loaded := make(chan struct{}, 2)
 	for prefix, seen := range map[string]func(string, bool){layout.Services: seen, layout.Nodes: func(string, bool) {}} {
 		follower := realNames(prefix, seen, sync.OnceFunc(func() { loaded <- struct{}{} }))
-		s.running.Go(func() { mirror.Follow(s.ctx, store, mirror.Prefix(prefix), follower) })
+		s.running.Go(func() { mirror.Follow(s.ctx, store, keyspace.Prefix(prefix), follower) })
 	}
 	for _, keys := range ownKeys(name) {
 		s.running.Go(func() { s.await(keys) })

@@ -14,7 +14,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/corebox-os/corebox/pkg/app/store/records"
+	"github.com/corebox-os/corebox/pkg/app/node/follower"
 	"github.com/corebox-os/corebox/pkg/base/cli"
 	"github.com/corebox-os/corebox/pkg/cluster/local"
 )
@@ -118,7 +118,7 @@ func (n *Node) PowerOff() {
 // KillHelpers kills the node's processes that apply group configs, and reports whether there
 // were any. They outlive noded, and would write below a root that the test is deleting.
 func (n *Node) KillHelpers() (found bool) {
-	found, err := n.host.Kill("nodectl", records.HelperVerb)
+	found, err := n.host.Kill("nodectl", follower.HelperVerb)
 	require.NoError(n.c.t, err)
 	return found
 }

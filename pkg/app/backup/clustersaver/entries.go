@@ -13,6 +13,7 @@ import (
 	clientv3 "go.etcd.io/etcd/client/v3"
 
 	"github.com/corebox-os/corebox/pkg/app/backup/savedcluster"
+	"github.com/corebox-os/corebox/pkg/cluster/keyspace"
 	"github.com/corebox-os/corebox/pkg/cluster/mirror"
 	"github.com/corebox-os/corebox/pkg/model/layout"
 )
@@ -20,8 +21,8 @@ import (
 // This file reads the owner's own entries in the store.
 
 // unreserved has all keys outside layout.Reserved.
-func unreserved() []mirror.Range {
-	return []mirror.Range{{Key: "\x00", End: layout.Reserved}, {Key: clientv3.GetPrefixRangeEnd(layout.Reserved), End: "\x00"}}
+func unreserved() []keyspace.Range {
+	return []keyspace.Range{{Key: "\x00", End: layout.Reserved}, {Key: clientv3.GetPrefixRangeEnd(layout.Reserved), End: "\x00"}}
 }
 
 func isReserved(key []byte) bool { return bytes.HasPrefix(key, []byte(layout.Reserved)) }

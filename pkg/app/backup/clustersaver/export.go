@@ -25,6 +25,7 @@ import (
 	"github.com/corebox-os/corebox/pkg/app/store/upgrades"
 	"github.com/corebox-os/corebox/pkg/cluster/escrow"
 	"github.com/corebox-os/corebox/pkg/cluster/events"
+	"github.com/corebox-os/corebox/pkg/cluster/keyspace"
 	"github.com/corebox-os/corebox/pkg/cluster/mirror"
 	"github.com/corebox-os/corebox/pkg/cluster/registry"
 	"github.com/corebox-os/corebox/pkg/model/layout"
@@ -44,12 +45,12 @@ const (
 )
 
 // configuration has the keys whose change may change what is saved. The documents and definitions change with keys.Rollouts.
-func configuration() []mirror.Range {
-	return []mirror.Range{
+func configuration() []keyspace.Range {
+	return []keyspace.Range{
 		{Key: layout.Backups}, {Key: layout.Recovery}, {Key: layout.Settings}, {Key: layout.Trust}, {Key: notificationsKey}, {Key: kubernetesKey},
-		mirror.Prefix(layout.Nodes), mirror.Prefix(keys.Rollouts), mirror.Prefix(layout.SecretValues), mirror.Prefix(layout.RevokedKeys),
-		mirror.Prefix(layout.Places), mirror.Prefix(layout.Owed), mirror.Prefix(escrow.VolumeKeysPrefix),
-		{Key: layout.FollowSettings}, {Key: layout.FollowState}, mirror.Prefix(keys.Pauses), {Key: layout.UpgradeOrders},
+		keyspace.Prefix(layout.Nodes), keyspace.Prefix(layout.GroupRollouts), keyspace.Prefix(layout.SecretValues), keyspace.Prefix(layout.RevokedKeys),
+		keyspace.Prefix(layout.Places), keyspace.Prefix(layout.Owed), keyspace.Prefix(escrow.VolumeKeysPrefix),
+		{Key: layout.FollowSettings}, {Key: layout.FollowState}, keyspace.Prefix(layout.Pauses), {Key: layout.UpgradeOrders},
 	}
 }
 
@@ -65,7 +66,7 @@ type export struct {
 // errDamaged is a fault of one item.
 var errDamaged = errors.New("the store has lost or damaged its definition; deploy it again")
 
-func (e *export) each(ctx context.Context, r mirror.Range, use func(key string, value []byte)) error {
+func (e *export) each(ctx context.Context, r keyspace.Range, use func(key string, value []byte)) error {
 	_, err := mirror.Read(ctx, e.store, r, e.revision, func(kv *mvccpb.KeyValue) error {
 		use(string(kv.Key), kv.Value)
 		return nil
@@ -75,7 +76,7 @@ func (e *export) each(ctx context.Context, r mirror.Range, use func(key string, 
 
 // get returns nil for a key that does not exist.
 func (e *export) get(ctx context.Context, key string) (value []byte, err error) {
-	err = e.each(ctx, mirror.Range{Key: key}, func(_ string, found []byte) { value = found })
+	err = e.each(ctx, keyspace.Range{Key: key}, func(_ string, found []byte) { value = found })
 	return value, err
 }
 
@@ -115,17 +116,15 @@ func (e *export) readSettings(ctx context.Context) error {
 }
 
 func (e *export) readUpgrades(ctx context.Context) error {
-	value, err := e.get(ctx, layout.UpgradeOrders)
-	var state upgrades.State
-	state.Put(layout.UpgradeOrders, value, e.revision)
-	if lasting := state.Orders.Lasting(); lasting.OrdersReboots() {
+	orders, err := upgrades.OrdersKey.Read(ctx, e.store, keyspace.AtRevision(e.revision), keyspace.Stale())
+	if lasting := orders.Value.Lasting(); lasting.OrdersReboots() {
 		e.Upgrades = json.RawMessage(upgrades.Encode(lasting))
 	}
 	return err
 }
 
 func (e *export) readNodes(ctx context.Context) error {
-	return e.each(ctx, mirror.Prefix(layout.Nodes), func(_ string, value []byte) {
+	return e.each(ctx, keyspace.Prefix(layout.Nodes), func(_ string, value []byte) {
 		var n registry.Node
 		if json.Unmarshal(value, &n) == nil {
 			e.Nodes = append(e.Nodes, savedcluster.Node{Name: n.Name, Address: n.Address, MachineID: n.MachineID, Labels: n.Labels, Granted: n.Granted, IsReplica: n.Replica})
@@ -135,7 +134,7 @@ func (e *export) readNodes(ctx context.Context) error {
 
 func (e *export) readSecrets(ctx context.Context) error {
 	e.Secrets = map[string]json.RawMessage{}
-	return e.each(ctx, mirror.Prefix(layout.SecretValues), func(key string, value []byte) {
+	return e.each(ctx, keyspace.Prefix(layout.SecretValues), func(key string, value []byte) {
 		switch name := strings.TrimPrefix(key, layout.SecretValues); {
 		case name == kubernetesCA, name == kubernetesJoin:
 			e.HasKubernetes = true
@@ -149,7 +148,7 @@ func (e *export) readSecrets(ctx context.Context) error {
 
 func (e *export) readRevokedKeys(ctx context.Context) error {
 	e.RevokedKeys = map[string]json.RawMessage{}
-	return e.each(ctx, mirror.Prefix(layout.RevokedKeys), func(key string, value []byte) {
+	return e.each(ctx, keyspace.Prefix(layout.RevokedKeys), func(key string, value []byte) {
 		if json.Valid(value) { // the nodes skip a damaged record too
 			e.RevokedKeys[strings.TrimPrefix(key, layout.RevokedKeys)] = value
 		}
@@ -158,7 +157,7 @@ func (e *export) readRevokedKeys(ctx context.Context) error {
 
 func (e *export) readVolumeKeys(ctx context.Context) error {
 	e.VolumeKeys = map[string]json.RawMessage{}
-	return e.each(ctx, mirror.Prefix(escrow.VolumeKeysPrefix), func(key string, value []byte) {
+	return e.each(ctx, keyspace.Prefix(escrow.VolumeKeysPrefix), func(key string, value []byte) {
 		if json.Valid(value) {
 			e.VolumeKeys[strings.TrimPrefix(key, escrow.VolumeKeysPrefix)] = value
 		} else {
@@ -168,7 +167,7 @@ func (e *export) readVolumeKeys(ctx context.Context) error {
 }
 
 func (e *export) readEvents(ctx context.Context) error {
-	ctx, cancel := context.WithTimeout(ctx, keys.Timeout)
+	ctx, cancel := context.WithTimeout(ctx, keyspace.Timeout)
 	defer cancel()
 	all, _, err := events.List(ctx, e.store, clientv3.WithRev(e.revision), clientv3.WithSerializable())
 	if err != nil || len(all) == 0 {
@@ -180,8 +179,8 @@ func (e *export) readEvents(ctx context.Context) error {
 
 func (e *export) readGroups(ctx context.Context) error {
 	m := records.New()
-	for _, prefix := range []string{keys.Specs, keys.Rollouts} {
-		err := e.each(ctx, mirror.Prefix(prefix), func(key string, value []byte) {
+	for _, prefix := range []string{layout.Specs, layout.GroupRollouts} {
+		err := e.each(ctx, keyspace.Prefix(prefix), func(key string, value []byte) {
 			m.Put(key, value, e.revision, false) // which ignores what it cannot read
 			if !json.Valid(value) {
 				e.noteDamaged(strings.TrimPrefix(key, prefix))
@@ -191,8 +190,8 @@ func (e *export) readGroups(ctx context.Context) error {
 			return err
 		}
 	}
-	for _, prefix := range []string{layout.Nodes, layout.Places, layout.Owed, keys.Pauses} {
-		if err := e.each(ctx, mirror.Prefix(prefix), func(key string, value []byte) { m.Put(key, value, e.revision, false) }); err != nil {
+	for _, prefix := range []string{layout.Nodes, layout.Places, layout.Owed, layout.Pauses} {
+		if err := e.each(ctx, keyspace.Prefix(prefix), func(key string, value []byte) { m.Put(key, value, e.revision, false) }); err != nil {
 			return err
 		}
 	}

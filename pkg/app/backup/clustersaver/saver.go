@@ -25,8 +25,8 @@ import (
 	"github.com/corebox-os/corebox/pkg/app/runs"
 	"github.com/corebox-os/corebox/pkg/app/store/blobstore"
 	"github.com/corebox-os/corebox/pkg/app/store/keys"
-	"github.com/corebox-os/corebox/pkg/app/store/records"
 	"github.com/corebox-os/corebox/pkg/base/clock"
+	"github.com/corebox-os/corebox/pkg/cluster/keyspace"
 	"github.com/corebox-os/corebox/pkg/cluster/local"
 	"github.com/corebox-os/corebox/pkg/cluster/mirror"
 	"github.com/corebox-os/corebox/pkg/model/errcode"
@@ -75,7 +75,7 @@ type Saver struct {
 
 // Run runs until ctx ends.
 func (s *Saver) Run(ctx context.Context) {
-	records.Retry(ctx, func() error {
+	clock.Retry(ctx, func() error {
 		v, err := s.round(ctx, time.Now())
 		if err != nil {
 			return err
@@ -89,7 +89,7 @@ func (s *Saver) Run(ctx context.Context) {
 
 // await returns when something may be due.
 func (s *Saver) await(ctx context.Context, v view) error {
-	setting := []mirror.Range{{Key: layout.Backups}, {Key: layout.Recovery}}
+	setting := []keyspace.Range{{Key: layout.Backups}, {Key: layout.Recovery}}
 	never := func([]*mvccpb.Event) bool { return false }
 	if !v.IsOn() {
 		return mirror.Watch(ctx, s.Store, setting, v.Loaded, never)
@@ -99,7 +99,7 @@ func (s *Saver) await(ctx context.Context, v view) error {
 
 // watchChanges waits for a change, and then for those that follow it. A new setting ends either wait.
 func (s *Saver) watchChanges(ctx context.Context, forFirst, forMore time.Duration) error {
-	ranges := append(configuration(), mirror.Range{Key: layout.Replaced})
+	ranges := append(configuration(), keyspace.Range{Key: layout.Replaced})
 	if !s.hasNewEntries {
 		ranges = append(ranges, unreserved()...)
 	}
@@ -131,7 +131,7 @@ func (s *Saver) note(kv *mvccpb.KeyValue) {
 }
 
 // watchFor takes the end of its time for no error.
-func (s *Saver) watchFor(ctx context.Context, limit time.Duration, ranges []mirror.Range, after int64, each func([]*mvccpb.Event) bool) error {
+func (s *Saver) watchFor(ctx context.Context, limit time.Duration, ranges []keyspace.Range, after int64, each func([]*mvccpb.Event) bool) error {
 	limited, cancel := context.WithCancel(ctx)
 	defer cancel()
 	defer time.AfterFunc(limit, cancel).Stop() // with a deadline, the server might end the stream first

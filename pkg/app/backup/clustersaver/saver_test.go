@@ -100,8 +100,8 @@ func (f *fixture) deploy(name string) string {
 	for id, definition := range map[string]string{savedcluster.Salt: "s", "source": "c", "web": "w", "unused": forbidden} {
 		f.put(keys.Definition(name, id), definition)
 	}
-	f.put(keys.Specs+name, records.Encode(rollout.Group{Revisions: []rollout.Revision{stable, failed}}))
-	f.put(keys.Rollouts+name, records.Encode(rollout.Rollout{Stable: stable, Target: failed, Phase: rollout.Reverted}))
+	f.put(layout.Specs+name, records.Encode(rollout.Group{Revisions: []rollout.Revision{stable, failed}}))
+	f.put(layout.GroupRollouts+name, records.Encode(rollout.Rollout{Stable: stable, Target: failed, Phase: rollout.Reverted}))
 	return digest
 }
 
@@ -321,7 +321,7 @@ func TestAChangeDuringASaveIsSavedNext(t *testing.T) {
 }
 
 func TestAGroupWhoseRecordIsDamagedIsNamed(t *testing.T) {
-	for _, prefix := range []string{keys.Specs, keys.Rollouts} {
+	for _, prefix := range []string{layout.Specs, layout.GroupRollouts} {
 		f := newFixture(t)
 		f.deploy("shop")
 		f.put(prefix+"shop", "{")

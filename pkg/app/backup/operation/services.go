@@ -17,7 +17,7 @@ import (
 	"github.com/corebox-os/corebox/pkg/app/reconcile/health"
 	"github.com/corebox-os/corebox/pkg/app/reconcile/spec"
 	"github.com/corebox-os/corebox/pkg/app/reconcile/state"
-	"github.com/corebox-os/corebox/pkg/app/store/records"
+	"github.com/corebox-os/corebox/pkg/app/rollout"
 	"github.com/corebox-os/corebox/pkg/model/condition"
 	"github.com/corebox-os/corebox/pkg/model/project"
 )
@@ -78,7 +78,7 @@ func (o *Operation) BringBack(ctx context.Context, healthy state.Containers, bef
 			return o.CarryOut(ctx, nil, func(f *state.Facts) (decide.Plan, error) { return decide.Revive(f, healthy.Of(s.Name)) })
 		})
 		if err == nil {
-			_, err = o.AwaitService(ctx, s, records.MaxTimeout) // its health check gives up earlier
+			_, err = o.AwaitService(ctx, s, rollout.MaxTimeout) // its health check gives up earlier
 		}
 		if now, _ := o.Local.Assignment(); !reflect.DeepEqual(now, before) { // that turn answers for the services
 			return nil

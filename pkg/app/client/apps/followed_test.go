@@ -18,7 +18,6 @@ import (
 	"github.com/corebox-os/corebox/pkg/app/client/nodeapi"
 	"github.com/corebox-os/corebox/pkg/app/rollout"
 	"github.com/corebox-os/corebox/pkg/app/store/following"
-	"github.com/corebox-os/corebox/pkg/app/store/keys"
 	"github.com/corebox-os/corebox/pkg/cluster/registry"
 	"github.com/corebox-os/corebox/pkg/cluster/secret"
 	"github.com/corebox-os/corebox/pkg/model/gitsource"
@@ -34,7 +33,7 @@ func TestARecoveryKeepsTheCommitsThePausesAndWhatIsFollowed(t *testing.T) {
 	second := directory{"a.bu": butane(onN2, "/etc/a", "2"), "b.bu": first["b.bu"]}
 	lost.mustApply(first, at(1), "a 1 rolled out, b 1 rolled out, bob 1 rolled out")
 	lost.mustApply(second, at(2), "a 2 rolled out, bob 2 deleted, b 1 unchanged")
-	lost.put(keys.Pauses+"a", encode(rollout.Pause{}))
+	lost.put(layout.Pauses+"a", encode(rollout.Pause{}))
 	_, err := secret.Set(t.Context(), lost.store, "b.env", time.Now(), func(s *secret.Secret) error {
 		s.Value = []byte("A=1")
 		return nil

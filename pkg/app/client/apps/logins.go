@@ -11,7 +11,7 @@ import (
 
 	"github.com/corebox-os/corebox/pkg/app/client/nodeapi"
 	"github.com/corebox-os/corebox/pkg/app/rollout"
-	"github.com/corebox-os/corebox/pkg/app/store/keys"
+	"github.com/corebox-os/corebox/pkg/cluster/keyspace"
 	"github.com/corebox-os/corebox/pkg/cluster/registry"
 	"github.com/corebox-os/corebox/pkg/login/sshconfig/revocation"
 	"github.com/corebox-os/corebox/pkg/model/layout"
@@ -50,7 +50,7 @@ func (c *Client) Logins(ctx context.Context, entries []registry.Entry, keys ...s
 
 // RevokedKeys returns the SSH keys that the cluster has revoked. It needs no quorum.
 func (c *Client) RevokedKeys(ctx context.Context) ([]revocation.Record, error) {
-	ctx, cancel := context.WithTimeout(ctx, keys.Timeout)
+	ctx, cancel := context.WithTimeout(ctx, keyspace.Timeout)
 	defer cancel()
 	reply, err := c.Store.Get(ctx, layout.RevokedKeys, clientv3.WithPrefix(), clientv3.WithSerializable())
 	if err != nil {
@@ -68,9 +68,9 @@ func (c *Client) RevokedKeys(ctx context.Context) ([]revocation.Record, error) {
 
 // UnfinishedGroups returns the groups whose rollout may still take a revision off the nodes. It needs no quorum.
 func (c *Client) UnfinishedGroups(ctx context.Context) (names []string, err error) {
-	ctx, cancel := context.WithTimeout(ctx, keys.Timeout)
+	ctx, cancel := context.WithTimeout(ctx, keyspace.Timeout)
 	defer cancel()
-	reply, err := c.Store.Get(ctx, keys.Rollouts, clientv3.WithPrefix(), clientv3.WithSerializable())
+	reply, err := c.Store.Get(ctx, layout.GroupRollouts, clientv3.WithPrefix(), clientv3.WithSerializable())
 	if err != nil {
 		return nil, fmt.Errorf("cannot read the rollouts: %w", err)
 	}
@@ -78,7 +78,7 @@ func (c *Client) UnfinishedGroups(ctx context.Context) (names []string, err erro
 		var r rollout.Rollout
 		hasEnded := json.Unmarshal(kv.Value, &r) == nil && (r.Phase == rollout.Done || r.Phase == rollout.Reverted)
 		if !hasEnded {
-			names = append(names, strings.TrimPrefix(string(kv.Key), keys.Rollouts))
+			names = append(names, strings.TrimPrefix(string(kv.Key), layout.GroupRollouts))
 		}
 	}
 	return names, nil

@@ -104,7 +104,7 @@ func TestTheSaveOfAReplacedReplicaCountsUntilItsSuccessorHasSaved(t *testing.T) 
 	s := records.Saving{Setting: &project.ClusterBackup{Backup: project.Backup{Repository: "s3:all"}, SavesCluster: true}, Revision: 7}
 	s.Records = map[string]savedcluster.Record{"old": {Setting: 7, Snapshot: "earlier"}}
 	m := records.New()
-	m.Nodes["new"], m.Live["new"] = registry.Node{Replica: true}, records.Abilities{}
+	m.Nodes["new"], m.Live["new"] = registry.Node{Replica: true}, registry.Status{}
 	for _, want := range []string{"old", "new"} {
 		saves, notice := savesOf(s, m)
 		require.Empty(t, notice)

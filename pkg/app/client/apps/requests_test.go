@@ -59,7 +59,7 @@ func kindOf(request *pb.TxnRequest) string {
 		read = append(read, string(op.GetRequestRange().Key))
 	}
 	switch {
-	case slices.Contains(read, keys.Specs):
+	case slices.Contains(read, layout.Specs):
 		return "groups"
 	case slices.Contains(read, layout.Locks):
 		return "status"

@@ -72,7 +72,7 @@ func (c *Catalog) Memory(group string) Memory {
 	values := map[string][]byte{}
 	for key, value := range c.store.values {
 		isDefinition := strings.HasPrefix(key, keys.Definition(group, "")) && key != keys.Definition(group, saltID)
-		isDocument := strings.HasPrefix(key, keys.Document(group, "")) && key == keys.Document(group, records.Digest(value))
+		isDocument := strings.HasPrefix(key, keys.Document(group, "")) && key == keys.Document(group, rollout.Digest(value))
 		if isDefinition || isDocument {
 			values[key] = value
 		}

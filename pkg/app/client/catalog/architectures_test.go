@@ -19,6 +19,6 @@ func TestTheArchitecturesOfAnApplication(t *testing.T) {
 	m.Nodes["n1"], m.Nodes["n2"] = registry.Node{Labels: registry.Labels{"role": "db"}}, registry.Node{}
 	c := New(m, nil)
 	require.Equal(t, project.Architectures{InUse: []string{"amd64", "arm64"}}, c.architectures("shop"), "no node says")
-	m.Live["n1"], m.Live["n2"] = records.Abilities{Architecture: "arm64"}, records.Abilities{Architecture: "amd64"}
+	m.Live["n1"], m.Live["n2"] = registry.Status{Architecture: "arm64"}, registry.Status{Architecture: "amd64"}
 	require.Equal(t, project.Architectures{InUse: []string{"arm64"}, Others: []string{"amd64"}}, c.architectures("shop"))
 }

@@ -15,6 +15,7 @@ import (
 	"github.com/corebox-os/corebox/pkg/app/store/keys"
 	"github.com/corebox-os/corebox/pkg/app/store/records"
 	"github.com/corebox-os/corebox/pkg/model/advice"
+	"github.com/corebox-os/corebox/pkg/model/layout"
 	"github.com/corebox-os/corebox/pkg/model/project"
 	"github.com/corebox-os/corebox/pkg/node/config/document"
 )
@@ -51,8 +52,8 @@ func Open(ctx context.Context, store clientv3.KV, applets []string, applications
 	permission := make(chan error, 1)
 	go func() {
 		// Other roles would see no groups rather than an error, so this asks for a write that never runs.
-		never := clientv3.Compare(clientv3.Version(keys.Specs), "<", 0)
-		_, err := keys.Commit(ctx, store, []clientv3.Cmp{never}, clientv3.OpPut(keys.Specs, ""))
+		never := clientv3.Compare(clientv3.Version(layout.Specs), "<", 0)
+		_, err := keys.Commit(ctx, store, []clientv3.Cmp{never}, clientv3.OpPut(layout.Specs, ""))
 		permission <- err
 	}()
 	c := New(records.New(), store)
@@ -126,7 +127,7 @@ func (c *Catalog) Draft(name string, text []byte) Draft {
 		d.resetOptions()
 	}
 	if text != nil {
-		d.Digest = records.Digest(text)
+		d.Digest = rollout.Digest(text)
 	}
 	return d
 }
@@ -153,18 +154,18 @@ func (c *Catalog) checkLimits(d Draft) error {
 	if err := checkSize(d); err != nil {
 		return err
 	}
-	if d.Text != nil && others >= records.MaxGroups {
-		return fmt.Errorf("a cluster may have %d groups", records.MaxGroups)
+	if d.Text != nil && others >= rollout.MaxGroups {
+		return fmt.Errorf("a cluster may have %d groups", rollout.MaxGroups)
 	}
-	if err := records.CheckLimits(d.Group, d.Revision); err != nil {
+	if err := rollout.CheckLimits(d.Group, d.Revision); err != nil {
 		return err
 	}
 	return c.checkStrategy(d)
 }
 
 func checkSize(d Draft) error {
-	if len(d.Text) > records.MaxDocument {
-		return fmt.Errorf("the config has %d bytes, and a group's may have %d; serve large files over HTTP", len(d.Text), records.MaxDocument)
+	if len(d.Text) > rollout.MaxDocument {
+		return fmt.Errorf("the config has %d bytes, and a group's may have %d; serve large files over HTTP", len(d.Text), rollout.MaxDocument)
 	}
 	return nil
 }
@@ -196,7 +197,7 @@ func (c *Catalog) Document(ctx context.Context, name string, r rollout.Revision)
 	if err != nil {
 		return nil, err
 	}
-	if records.Digest(text) != r.Digest {
+	if rollout.Digest(text) != r.Digest {
 		return nil, fmt.Errorf("cannot find the config of revision %d of %s in the store", r.Number, c.Words.Subject(name))
 	}
 	return text, nil

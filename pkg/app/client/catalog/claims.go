@@ -15,8 +15,8 @@ import (
 	"github.com/corebox-os/corebox/pkg/app/backup/savedcluster"
 	"github.com/corebox-os/corebox/pkg/app/backup/transfer"
 	"github.com/corebox-os/corebox/pkg/app/store/keys"
-	"github.com/corebox-os/corebox/pkg/app/store/records"
 	"github.com/corebox-os/corebox/pkg/base/clock"
+	"github.com/corebox-os/corebox/pkg/cluster/keyspace"
 )
 
 // A revision says which node owns a service's data. A command that brings the data to another node
@@ -57,7 +57,7 @@ func (w Writer) WithClaim(ctx context.Context, c *Catalog, store *clientv3.Clien
 		}
 	}
 	claim := &HeldClaim{Claim: value, store: w.Store, key: transfer.ClaimKey(group)}
-	return records.WithLease(ctx, store, claimTTL, func(lease clientv3.LeaseID) error {
+	return keyspace.WithLease(ctx, store, claimTTL, func(lease clientv3.LeaseID) error {
 		if err := c.take(ctx, group, claim, lease); err != nil {
 			return err
 		}

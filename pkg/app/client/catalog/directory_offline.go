@@ -9,6 +9,7 @@ import (
 	"strings"
 
 	"github.com/corebox-os/corebox/pkg/app/client/plan"
+	"github.com/corebox-os/corebox/pkg/app/rollout"
 	"github.com/corebox-os/corebox/pkg/app/store/records"
 	"github.com/corebox-os/corebox/pkg/model/project"
 	"github.com/corebox-os/corebox/pkg/node/config/document"
@@ -56,7 +57,7 @@ func (c *Catalog) readOffline(ctx context.Context, name, path string, report *do
 		report.Warnf(document.Position{File: cmp.Or(composeFileIn(path), path)}, "%s", strings.TrimSpace(strings.TrimPrefix(line, "warning:")))
 	}
 	d.TakeOptions(options)
-	return d, cmp.Or(checkSize(d), records.CheckLimits(name, d.Revision))
+	return d, cmp.Or(checkSize(d), rollout.CheckLimits(name, d.Revision))
 }
 
 func addRefusal(report *document.Report, file string, err error) {

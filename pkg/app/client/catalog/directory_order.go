@@ -5,8 +5,8 @@ import (
 	"fmt"
 	"slices"
 
+	"github.com/corebox-os/corebox/pkg/app/rollout"
 	"github.com/corebox-os/corebox/pkg/app/store/gateway"
-	"github.com/corebox-os/corebox/pkg/app/store/records"
 	"github.com/corebox-os/corebox/pkg/model/firewall/rules"
 	"github.com/corebox-os/corebox/pkg/node/change"
 	"github.com/corebox-os/corebox/pkg/node/config/document"
@@ -61,9 +61,9 @@ func together(wanted []Draft, names []string) (step []Draft, err error) {
 			size += len(d.Text)
 		}
 	}
-	if len(step) > maxTogether || size > records.MaxDocument {
+	if len(step) > maxTogether || size > rollout.MaxDocument {
 		const format = "%d groups with %d bytes share what changes, and only %d with %d bytes can change together; divide the change"
-		return nil, &ConfigError{Group: names[0], Err: fmt.Errorf(format, len(step), size, maxTogether, records.MaxDocument)}
+		return nil, &ConfigError{Group: names[0], Err: fmt.Errorf(format, len(step), size, maxTogether, rollout.MaxDocument)}
 	}
 	return step, nil
 }

@@ -9,7 +9,7 @@ import (
 	"strings"
 
 	"github.com/corebox-os/corebox/pkg/app/client/plan"
-	"github.com/corebox-os/corebox/pkg/app/store/records"
+	"github.com/corebox-os/corebox/pkg/app/rollout"
 	"github.com/corebox-os/corebox/pkg/model/project"
 )
 
@@ -56,7 +56,7 @@ func (c *Catalog) rewrite(ctx context.Context, p Project, names []string, change
 		}
 	}
 	d.Text = p.Manifest.Encode()
-	d.Digest = records.Digest(d.Text)
+	d.Digest = rollout.Digest(d.Text)
 	return d, nil
 }
 

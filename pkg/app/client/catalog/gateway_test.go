@@ -44,12 +44,12 @@ func TestWhatADeployerMayWrite(t *testing.T) {
 		added := old
 		added.Number, added.Author = 2, "ci"
 		edit(&old, &added)
-		return put(keys.Specs+name, records.Encode(rollout.Group{Revisions: []rollout.Revision{old, added}}))
+		return put(layout.Specs+name, records.Encode(rollout.Group{Revisions: []rollout.Revision{old, added}}))
 	}
 	then := func(ops ...*pb.RequestOp) *pb.TxnRequest { return &pb.TxnRequest{Success: ops} }
 	valid := spec("web", func(_, _ *rollout.Revision) {})
 	history := func(all ...rollout.Revision) *pb.RequestOp {
-		return put(keys.Specs+"web", records.Encode(rollout.Group{Revisions: all}))
+		return put(layout.Specs+"web", records.Encode(rollout.Group{Revisions: all}))
 	}
 	first := f.open().Groups["web"].Latest()
 	added := first
@@ -65,12 +65,12 @@ func TestWhatADeployerMayWrite(t *testing.T) {
 		"a number out of turn":    then(spec("web", func(_, added *rollout.Revision) { added.Number++ })),
 		"a shorter history":       then(history(added)),
 		"a longer history":        then(history(first, first, added)),
-		"an unknown field":        then(put(keys.Specs+"web", `{"later":1,`+string(valid.GetRequestPut().Value[1:]))),
+		"an unknown field":        then(put(layout.Specs+"web", `{"later":1,`+string(valid.GetRequestPut().Value[1:]))),
 		"an unknown setting":      then(spec("web", func(_, added *rollout.Revision) { added.Unknown = []byte(`{"later":1}`) })),
 		"a lease":                 then(&pb.RequestOp{Request: &pb.RequestOp_RequestPut{RequestPut: &pb.PutRequest{Key: []byte(keys.Definition("web", "x")), Lease: 1}}}),
 		"an ignored value":        then(&pb.RequestOp{Request: &pb.RequestOp_RequestPut{RequestPut: &pb.PutRequest{Key: []byte(keys.Definition("web", "x")), IgnoreValue: true}}}),
-		"no revision":             then(put(keys.Specs+"web", records.Encode(rollout.Group{}))),
-		"erasing its group":       then(remove(keys.Specs + "web")),
+		"no revision":             then(put(layout.Specs+"web", records.Encode(rollout.Group{}))),
+		"erasing its group":       then(remove(layout.Specs + "web")),
 		"a revision in the else":  {Failure: []*pb.RequestOp{valid}},
 		"another's document":      then(put(keys.Document("web2", "x"), "")),
 		"an event":                then(valid, put(layout.Events+"-/alice/label/x", "{}")),
@@ -111,7 +111,7 @@ func TestWhichRevisionsADeployerMayForget(t *testing.T) {
 	revision := func(number int) rollout.Revision {
 		return rollout.Revision{Number: number, Author: who.Name, Strategy: rollout.Strategy{Parallel: 1}, Timeout: time.Minute}
 	}
-	last, added := revision(records.MaxHistory+1), revision(records.MaxHistory+2)
+	last, added := revision(rollout.MaxHistory+1), revision(rollout.MaxHistory+2)
 	for number, forgets := range map[int]bool{1: false, 2: true, 3: false} { // the first is the stable one
 		old, next := rollout.Group{Revisions: []rollout.Revision{revision(number), last}}, rollout.Group{Revisions: []rollout.Revision{last, added}}
 		if err := who.CheckRevisions("web", old, next, rollout.Rollout{Stable: revision(1)}); (err == nil) != forgets {
@@ -152,8 +152,8 @@ func TestADeployerMayCompareItsKeysAndProbeButNotWriteTheSpecs(t *testing.T) {
 	f.put(keys.Definition("web", "other"), "part") // unlike CarryOut, this waits for the store
 	who := gateway.Deployer{Name: "ci", Groups: []string{"web"}, Store: f.store}
 	reply, err := who.CarryOut(t.Context(), &pb.TxnRequest{
-		Compare: []*pb.Compare{{Key: []byte(keys.Definition("web", "x"))}, {Key: []byte(keys.Specs + "other")}},
-		Success: []*pb.RequestOp{{Request: &pb.RequestOp_RequestPut{RequestPut: &pb.PutRequest{Key: []byte(keys.Specs), Value: []byte("probe")}}}},
+		Compare: []*pb.Compare{{Key: []byte(keys.Definition("web", "x"))}, {Key: []byte(layout.Specs + "other")}},
+		Success: []*pb.RequestOp{{Request: &pb.RequestOp_RequestPut{RequestPut: &pb.PutRequest{Key: []byte(layout.Specs), Value: []byte("probe")}}}},
 	})
 	require.NoError(t, err)
 	require.True(t, reply.Succeeded)
@@ -166,10 +166,10 @@ func TestWhichTransactionsADeployerRelays(t *testing.T) {
 		return &pb.RequestOp{Request: &pb.RequestOp_RequestRange{RequestRange: &pb.RangeRequest{Key: []byte(key)}}}
 	}
 	for op, direct := range map[*pb.RequestOp]bool{
-		read(keys.Specs): true, read(keys.Definition("web", "x")): false, {Request: &pb.RequestOp_RequestPut{}}: false,
+		read(layout.Specs): true, read(keys.Definition("web", "x")): false, {Request: &pb.RequestOp_RequestPut{}}: false,
 	} {
 		kv := new(recordingKV)
-		_, err := gateway.Relay{KVClient: kv, Store: f.store}.Txn(t.Context(), &pb.TxnRequest{Success: []*pb.RequestOp{read(keys.Specs)}, Failure: []*pb.RequestOp{op}})
+		_, err := gateway.Relay{KVClient: kv, Store: f.store}.Txn(t.Context(), &pb.TxnRequest{Success: []*pb.RequestOp{read(layout.Specs)}, Failure: []*pb.RequestOp{op}})
 		if kv.direct != direct || (err == nil) != direct {
 			t.Errorf("%v: went to the store: %t, %v", op, kv.direct, err)
 		}
@@ -217,7 +217,7 @@ func TestADeployersChangeOfOptionsIsAnEventThatHasEnded(t *testing.T) {
 	f.expect("web", "", file("/etc/web", "1"), "revision 1 is on 1 of 1 nodes")
 	group := f.open().Groups["web"]
 	group.Revisions[0].Strategy.Parallel++
-	put := &pb.PutRequest{Key: []byte(keys.Specs + "web"), Value: []byte(records.Encode(group))}
+	put := &pb.PutRequest{Key: []byte(layout.Specs + "web"), Value: []byte(records.Encode(group))}
 	who := gateway.Deployer{Name: "ci", Groups: []string{"web"}, Store: f.store}
 	reply, err := who.CarryOut(t.Context(), &pb.TxnRequest{Success: []*pb.RequestOp{{Request: &pb.RequestOp_RequestPut{RequestPut: put}}}})
 	require.NoError(t, err)

@@ -185,7 +185,7 @@ func TestLimits(t *testing.T) {
 		"--parallel":   func(d *Draft) { d.Strategy.Parallel = 0 },
 		"--timeout":    func(d *Draft) { d.Timeout = 2 * time.Hour },
 		"--settle":     func(d *Draft) { d.Timeout = d.Settle },
-		"over HTTP":    func(d *Draft) { d.Text = make([]byte, records.MaxDocument+1) },
+		"over HTTP":    func(d *Draft) { d.Text = make([]byte, rollout.MaxDocument+1) },
 	} {
 		c := f.open()
 		d := c.Draft("web", file("/etc/a", ""))
@@ -200,11 +200,11 @@ func TestHistoryKeepsTheStableRevision(t *testing.T) {
 	for range 2 { // the second changes nothing
 		f.expect("web", "", file("/etc/a", "good"), "revision 1 is on 1 of 1 nodes")
 	}
-	for i := 2; i < records.MaxHistory+5; i++ {
+	for i := 2; i < rollout.MaxHistory+5; i++ {
 		f.expect("web", "", file("/etc/a", fmt.Sprint("broken", i)), fmt.Sprintf("revision %d failed on n00; revision 1 is on 1 of 1 nodes", i))
 	}
 	documents, err := f.store.Get(t.Context(), layout.Groups+"documents/", clientv3.WithPrefix(), clientv3.WithCountOnly())
-	if f.must(err); documents.Count != records.MaxHistory+1 {
+	if f.must(err); documents.Count != rollout.MaxHistory+1 {
 		t.Errorf("%d documents are stored", documents.Count)
 	}
 	_, err = f.open().Rollback(t.Context(), "web", 0)
@@ -223,7 +223,7 @@ func TestErasedGroup(t *testing.T) {
 	f.expect("web", "", file("/etc/a", "1"), "revision 1 is on 2 of 2 nodes")
 	reply, err := f.store.Delete(t.Context(), layout.Groups, clientv3.WithPrefix())
 	f.must(err)
-	f.must(mirror.Await(t.Context(), f.store, reply.Header.Revision, keys.Rollouts+"web"))
+	f.must(mirror.Await(t.Context(), f.store, reply.Header.Revision, layout.GroupRollouts+"web"))
 	c := f.open()
 	d, err := c.Deletion("web")
 	if f.must(err); f.tried.Load() != 2 {
@@ -253,7 +253,7 @@ func TestADocumentThatWasReplacedIsNotUsed(t *testing.T) {
 	f := newFleet(t, 1)
 	text := file("/etc/a", "1")
 	f.expect("web", "", text, "revision 1 is on 1 of 1 nodes")
-	f.put(keys.Document("web", records.Digest(text)), string(file("/etc/a", "2")))
+	f.put(keys.Document("web", rollout.Digest(text)), string(file("/etc/a", "2")))
 	_, err := f.open().Rollback(t.Context(), "web", 1)
 	f.refused(err, "cannot find the config")
 }

@@ -8,7 +8,6 @@ import (
 
 	"github.com/corebox-os/corebox/pkg/app/rollout"
 	"github.com/corebox-os/corebox/pkg/app/store/keys"
-	"github.com/corebox-os/corebox/pkg/app/store/records"
 	"github.com/corebox-os/corebox/pkg/model/layout"
 	"github.com/corebox-os/corebox/pkg/model/project"
 )
@@ -52,7 +51,7 @@ func TestWhichRevisionKnowsBestWhereTheDataIs(t *testing.T) {
 	for i, volumes := range [][2]string{{"1 or 2", "1 or 3"}, {"1 or 2", "2 or 3"}, {"1 or 3", "2 or 3"}} {
 		dataNode := project.DataNode{Node: fmt.Sprint(i + 1)}
 		m := project.Manifest{Compose: project.Format, Services: []project.Entry{{Placement: db}}, DataNodes: map[string]project.DataNode{volumes[0]: dataNode, volumes[1]: dataNode}}
-		all = append(all, rollout.Revision{Number: i + 1, Digest: records.Digest(m.Encode()), Services: []project.Placement{db}})
+		all = append(all, rollout.Revision{Number: i + 1, Digest: rollout.Digest(m.Encode()), Services: []project.Placement{db}})
 		f.put(keys.Document("shop", all[i].Digest), string(m.Encode()))
 	}
 	c, deletion, other := f.open(), rollout.Revision{Number: 4}, rollout.Revision{Services: []project.Placement{{Name: "web"}}}

@@ -11,7 +11,6 @@ import (
 
 	"github.com/corebox-os/corebox/pkg/app/client/plan"
 	"github.com/corebox-os/corebox/pkg/app/rollout"
-	"github.com/corebox-os/corebox/pkg/app/store/records"
 	"github.com/corebox-os/corebox/pkg/cluster/registry"
 	"github.com/corebox-os/corebox/pkg/model/project"
 )
@@ -103,7 +102,7 @@ func (c *Catalog) KeepNode(ctx context.Context, d Draft) (Draft, error) {
 		return d, err
 	}
 	err = c.repin(&p, project.NamesOf(p.Services), node)
-	p.Draft.Digest = records.Digest(p.Draft.Text)
+	p.Draft.Digest = rollout.Digest(p.Draft.Text)
 	return p.Draft, err
 }
 

@@ -11,7 +11,6 @@ import (
 	"github.com/corebox-os/corebox/pkg/app/rollout"
 	"github.com/corebox-os/corebox/pkg/app/store/gateway"
 	"github.com/corebox-os/corebox/pkg/app/store/keys"
-	"github.com/corebox-os/corebox/pkg/app/store/records"
 	"github.com/corebox-os/corebox/pkg/model/layout"
 	"github.com/corebox-os/corebox/pkg/model/project"
 )
@@ -47,7 +46,7 @@ func TestTheStoreHasTheHashesOfTheKeptRevisions(t *testing.T) {
 		f.must(f.setProject(siteWith(project.SiteSettings{}, "")))
 		require.Equal(t, 3, f.open().Groups["shop"].Latest().Number)
 	}
-	for i := range records.MaxHistory - 2 {
+	for i := range rollout.MaxHistory - 2 {
 		require.Len(t, hashes().Kvs, 2)
 		f.must(f.setProject(siteWith(project.SiteSettings{Redirect: fmt.Sprintf("a%d.test", i)}, "")))
 	}

@@ -8,7 +8,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/corebox-os/corebox/pkg/app/store/records"
+	"github.com/corebox-os/corebox/pkg/cluster/registry"
 	"github.com/corebox-os/corebox/pkg/model/layout"
 	"github.com/corebox-os/corebox/pkg/model/privateport"
 	"github.com/corebox-os/corebox/pkg/model/project"
@@ -43,7 +43,7 @@ func TestOnlyANodeThatIsUpHandsAnAnonymousVolumeOver(t *testing.T) {
 	delete(c.Live, "n1")
 	_, err := c.Place(t.Context(), d)
 	require.ErrorContains(t, err, "without the data that db has")
-	c.Live["n1"] = records.Abilities{Compose: project.BaseAbility}
+	c.Live["n1"] = registry.Status{Compose: project.BaseAbility}
 	_, err = c.Place(t.Context(), d)
 	require.NoError(t, err)
 }

@@ -62,7 +62,7 @@ func (c *Catalog) DraftSaved(ctx context.Context, g *plan.GroupRecovery, node st
 		return c.rewrite(ctx, p, g.Held, stop)
 	}
 	d.Text = p.Manifest.Encode()
-	d.Digest = records.Digest(d.Text)
+	d.Digest = rollout.Digest(d.Text)
 	return d, nil
 }
 

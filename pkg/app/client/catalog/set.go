@@ -88,7 +88,7 @@ func timeOfRevision() time.Time { return time.Now().UTC().Truncate(time.Millisec
 
 // noneChanged is the condition of each new revision, because the check for conflicts holds only if no group has changed since.
 func (c *Catalog) noneChanged() []clientv3.Cmp {
-	return []clientv3.Cmp{clientv3.Compare(clientv3.ModRevision(keys.Specs), "<", c.Loaded+1).WithPrefix()}
+	return []clientv3.Cmp{clientv3.Compare(clientv3.ModRevision(layout.Specs), "<", c.Loaded+1).WithPrefix()}
 }
 
 // writesOf returns all that stores a revision except its definitions, and the history afterwards.
@@ -96,9 +96,9 @@ func (c *Catalog) writesOf(ctx context.Context, d Draft) (ops []clientv3.Op, kep
 	group, r := c.Groups[d.Group], c.Rollouts[d.Group]
 	all := append(slices.Clone(group.Revisions), d.Revision)
 	kept = slices.DeleteFunc(slices.Clone(all), func(old rollout.Revision) bool {
-		return old.Number <= d.Number-records.MaxHistory && !old.Is(r.Stable) && !old.Is(r.Target)
+		return old.Number <= d.Number-rollout.MaxHistory && !old.Is(r.Stable) && !old.Is(r.Target)
 	})
-	ops = []clientv3.Op{clientv3.OpPut(keys.Specs+d.Group, records.Encode(rollout.Group{Revisions: kept, Unknown: group.Unknown})), c.termsOf(ctx, d, kept)}
+	ops = []clientv3.Op{clientv3.OpPut(layout.Specs+d.Group, records.Encode(rollout.Group{Revisions: kept, Unknown: group.Unknown})), c.termsOf(ctx, d, kept)}
 	if d.Text != nil {
 		ops = append(ops, clientv3.OpPut(keys.Document(d.Group, d.Digest), string(d.Text)))
 	}
@@ -109,7 +109,7 @@ func (c *Catalog) writesOf(ctx context.Context, d Draft) (ops []clientv3.Op, kep
 	}
 	if pause, isPaused := c.Pauses[d.Group]; isPaused && d.PassesPause && !c.IsDeployer() {
 		pause.Except = d.Number
-		ops = append(ops, clientv3.OpPut(keys.Pauses+d.Group, records.Encode(pause)))
+		ops = append(ops, clientv3.OpPut(layout.Pauses+d.Group, records.Encode(pause)))
 	}
 	origin, err := c.originWrites(ctx, d, kept)
 	if err != nil {
@@ -128,7 +128,7 @@ func (w Writer) setOptions(ctx context.Context, c *Catalog, d Draft, conditions 
 	if err != nil {
 		return err
 	}
-	put := clientv3.OpPut(keys.Specs+d.Group, records.Encode(group))
+	put := clientv3.OpPut(layout.Specs+d.Group, records.Encode(group))
 	return w.commit(records.WithOptions(ctx, amended), "store the options of group "+d.Group, slices.Concat(conditions, c.noneChanged()), append(origin, put)...)
 }
 
@@ -216,7 +216,7 @@ func (c *Catalog) useSnapshot(ctx context.Context, snapshot clientv3.KV) error {
 		return err
 	}
 	for name := range m.Groups {
-		if m.Versions[keys.Specs+name].Revision != c.Versions[keys.Specs+name].Revision { // they are written together
+		if m.Versions[layout.Specs+name].Revision != c.Versions[layout.Specs+name].Revision { // they are written together
 			delete(c.store.values, keys.Terms(name))
 		}
 	}

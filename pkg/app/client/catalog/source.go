@@ -17,7 +17,6 @@ import (
 	"github.com/corebox-os/corebox/pkg/app/client/plan"
 	"github.com/corebox-os/corebox/pkg/app/rollout"
 	"github.com/corebox-os/corebox/pkg/app/store/keys"
-	"github.com/corebox-os/corebox/pkg/app/store/records"
 	"github.com/corebox-os/corebox/pkg/base/cli"
 	"github.com/corebox-os/corebox/pkg/cluster/secret"
 	"github.com/corebox-os/corebox/pkg/model/layout"
@@ -95,7 +94,7 @@ func (c *Catalog) read(ctx context.Context, name string, s source) (Draft, proje
 func (c *Catalog) textFor(ctx context.Context, group string, text []byte, o project.Options) []byte {
 	latest := c.Groups[group].Latest()
 	hasOtherNodes := o.Selector != nil && !slices.Equal(*o.Selector, latest.Selector)
-	if latest.Digest == "" || latest.Digest == records.Digest(text) || hasOtherNodes {
+	if latest.Digest == "" || latest.Digest == rollout.Digest(text) || hasOtherNodes {
 		return text
 	}
 	old, err := c.Document(ctx, group, latest)

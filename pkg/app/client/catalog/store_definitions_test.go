@@ -38,12 +38,12 @@ func TestARevisionWritesOnlyTheDefinitionsThatTheStoreLacks(t *testing.T) {
 	first := written(db)
 	web, _ := set("2")
 	require.Equal(t, first, written(db))
-	require.Equal(t, written(keys.Specs+"shop"), written(web), "a small part takes no transaction of its own")
+	require.Equal(t, written(layout.Specs+"shop"), written(web), "a small part takes no transaction of its own")
 
 	_, err := f.store.Delete(t.Context(), db)
 	require.NoError(t, err)
 	set("3")
-	require.Equal(t, written(keys.Specs+"shop"), written(db))
+	require.Equal(t, written(layout.Specs+"shop"), written(db))
 }
 
 func TestAnArchiveHasItsServicesLastOneAsItsBase(t *testing.T) {

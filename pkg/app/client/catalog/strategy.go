@@ -9,10 +9,10 @@ import (
 	clientv3 "go.etcd.io/etcd/client/v3"
 
 	"github.com/corebox-os/corebox/pkg/app/rollout"
-	"github.com/corebox-os/corebox/pkg/app/store/keys"
 	"github.com/corebox-os/corebox/pkg/app/store/records"
 	"github.com/corebox-os/corebox/pkg/cluster/events"
 	"github.com/corebox-os/corebox/pkg/cluster/registry"
+	"github.com/corebox-os/corebox/pkg/model/layout"
 )
 
 // resetOptions gives the options other than the selector their defaults.
@@ -68,14 +68,14 @@ func (w Writer) Pause(ctx context.Context, c *Catalog, group string) error {
 	if err := c.CheckReleases(); err != nil {
 		return err
 	}
-	put := clientv3.OpPut(keys.Pauses+group, records.Encode(rollout.Pause{Digest: r.Target.Digest}))
-	return w.commit(ctx, "pause "+group, []clientv3.Cmp{c.Unchanged(keys.Specs + group)}, put)
+	put := clientv3.OpPut(layout.Pauses+group, records.Encode(rollout.Pause{Digest: r.Target.Digest}))
+	return w.commit(ctx, "pause "+group, []clientv3.Cmp{c.Unchanged(layout.Specs + group)}, put)
 }
 
 // RestorePause pauses a group as in a lost cluster. The revision that has brought the group back still reaches its nodes.
 func (w Writer) RestorePause(ctx context.Context, c *Catalog, group string) error {
 	pause := rollout.Pause{Except: c.Groups[group].Latest().Number}
-	return w.create(ctx, "pause "+group, keys.Pauses+group, records.Encode(pause))
+	return w.create(ctx, "pause "+group, layout.Pauses+group, records.Encode(pause))
 }
 
 // Resume undoes Pause.
@@ -90,7 +90,7 @@ func (w Writer) Resume(ctx context.Context, c *Catalog, group string) error {
 	if !status.HasPause {
 		return fmt.Errorf("%s is not paused: %s", group, status.Summary())
 	}
-	return w.commit(ctx, "resume "+group, nil, clientv3.OpDelete(keys.Pauses+group))
+	return w.commit(ctx, "resume "+group, nil, clientv3.OpDelete(layout.Pauses+group))
 }
 
 // Promote ends the soak of a group's canaries, so that the other nodes change now.
@@ -105,7 +105,7 @@ func (w Writer) Promote(ctx context.Context, c *Catalog, group string) error {
 		if err != nil {
 			return fmt.Errorf("cannot end the soak of %s: %w", group, err)
 		}
-		key := keys.Rollouts + group
+		key := layout.GroupRollouts + group
 		event := events.Event{Verb: "promote", Target: "group/" + group, Detail: fmt.Sprint("revision ", r.Target.Number)}
 		err = w.commit(events.With(ctx, event), "end the soak of "+group, []clientv3.Cmp{c.Unchanged(key)}, clientv3.OpPut(key, records.Encode(promoted)))
 		if !errors.Is(err, ErrStale) {

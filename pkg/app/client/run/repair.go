@@ -27,14 +27,14 @@ const (
 
 // Repair has the nodes that are online start what does not run, and fails unless all of it then does.
 func (r Runner) Repair(ctx context.Context, name string) error {
-	return r.repair(ctx, name, records.MaxTimeout, nil)
+	return r.repair(ctx, name, rollout.MaxTimeout, nil)
 }
 
 // repairAfterRollout leaves the verdict to the judge if the plan excuses a service, because a node only says whether ALL of
 // its services work. The judge then warns of the excused services, and waits for the others.
 func (j job) repairAfterRollout(ctx context.Context, now *records.Cache) error {
 	if len(j.plan.Excused) == 0 {
-		return j.repair(ctx, j.name, records.MaxTimeout, now)
+		return j.repair(ctx, j.name, rollout.MaxTimeout, now)
 	}
 	_ = j.repair(ctx, j.name, recoveryPatience, now) // the judge names what does not work
 	return ctx.Err()

@@ -20,6 +20,7 @@ import (
 	"github.com/corebox-os/corebox/pkg/app/rollout"
 	"github.com/corebox-os/corebox/pkg/app/store/records"
 	"github.com/corebox-os/corebox/pkg/base/clock"
+	"github.com/corebox-os/corebox/pkg/cluster/mirror"
 	"github.com/corebox-os/corebox/pkg/cluster/registry"
 	"github.com/corebox-os/corebox/pkg/model/errcode"
 	"github.com/corebox-os/corebox/pkg/model/project"
@@ -29,7 +30,7 @@ const (
 	// storePatience is how long a command follows a rollout of which it sees nothing: the store is away, or nobody coordinates.
 	storePatience = 10 * time.Minute
 	// stallPatience is longer than any turn of another group that a rollout may wait for.
-	stallPatience = records.MaxTimeout + 5*time.Minute
+	stallPatience = rollout.MaxTimeout + 5*time.Minute
 	// quietStart is how long a recovery says nothing of an application's containers, because it starts many applications.
 	quietStart = 15 * time.Second
 	// storeAttempts is how often a command tries to store a revision while other groups change.
@@ -136,12 +137,12 @@ func (j job) awaitOptions(ctx context.Context, revision rollout.Revision) {
 	if err != nil { // the caller goes on in any case
 		return
 	}
-	_ = m.Follow(brief, j.Status.Store, func() (bool, error) { // likewise
+	_ = mirror.Keep(brief, j.Status.Store, m.Copy, func() error { // likewise
 		target := m.Rollouts[j.name].Target
 		if target.Number > revision.Number || target.HasOptionsOf(revision) {
 			taken()
 		}
-		return false, nil
+		return nil
 	})
 }
 

@@ -14,6 +14,7 @@ import (
 	"github.com/corebox-os/corebox/pkg/app/client/nodeapi"
 	"github.com/corebox-os/corebox/pkg/app/client/upgrade/driver"
 	"github.com/corebox-os/corebox/pkg/app/store/upgrades"
+	"github.com/corebox-os/corebox/pkg/cluster/keyspace"
 	"github.com/corebox-os/corebox/pkg/cluster/mirror"
 	"github.com/corebox-os/corebox/pkg/cluster/registry"
 	"github.com/corebox-os/corebox/pkg/model/layout"
@@ -116,7 +117,7 @@ func (c Cluster) Remember(ctx context.Context, options map[string]string) error 
 // Watch implements Replicas. It outlasts the reboots of the replicas, and of the node that relays.
 func (c Cluster) Watch(ctx context.Context, each func(upgrades.State)) {
 	var state upgrades.State
-	mirror.Follow(ctx, c.Store, mirror.Prefix(layout.Upgrades), mirror.Follower{
+	mirror.Follow(ctx, c.Store, keyspace.Prefix(layout.Upgrades), mirror.Follower{
 		Load: func() (func(*mvccpb.KeyValue), func()) {
 			fresh := upgrades.NewState()
 			commit := func() {

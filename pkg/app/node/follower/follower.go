@@ -35,7 +35,7 @@ func Follow(ctx context.Context, store *clientv3.Client, node string, machine Ma
 	f := &follower{store: store, node: node, machine: machine, log: log}
 	defer f.projects.running.Wait()
 	last := ""
-	records.Retry(ctx, func() error { return f.step(ctx) }, func(err error) {
+	clock.Retry(ctx, func() error { return f.step(ctx) }, func(err error) {
 		if err.Error() != last {
 			log.WithError(err).Warn("cannot follow the groups; retrying")
 		}
@@ -227,7 +227,7 @@ func (f *follower) limitsOf(ctx context.Context, turn rollout.Turn) (map[string]
 			continue
 		}
 		var r rollout.Rollout
-		if err := keys.GetJSON(ctx, f.store, keys.Rollouts+group, &r); err != nil {
+		if err := keys.GetJSON(ctx, f.store, layout.GroupRollouts+group, &r); err != nil {
 			return nil, err
 		}
 		if r.Phase == rollout.Done {
@@ -246,7 +246,7 @@ func (f *follower) limitsOf(ctx context.Context, turn rollout.Turn) (map[string]
 // fetch returns a document, or nil. It checks that an operator meant the document for
 // the labels that the node has now.
 func (f *follower) fetch(ctx context.Context, name string, ref project.AssignmentRef) ([]byte, error) {
-	reply, err := keys.Commit(ctx, f.store, nil, clientv3.OpGet(keys.Specs+name), clientv3.OpGet(layout.Nodes+f.node), clientv3.OpGet(keys.Document(name, ref.Document)))
+	reply, err := keys.Commit(ctx, f.store, nil, clientv3.OpGet(layout.Specs+name), clientv3.OpGet(layout.Nodes+f.node), clientv3.OpGet(keys.Document(name, ref.Document)))
 	if err != nil {
 		return nil, err
 	}
@@ -258,7 +258,7 @@ func (f *follower) fetch(ctx context.Context, name string, ref project.Assignmen
 	}
 	var group rollout.Group
 	var node registry.Node
-	if json.Unmarshal(values[0], &group) != nil || records.Digest(values[2]) != ref.Document {
+	if json.Unmarshal(values[0], &group) != nil || rollout.Digest(values[2]) != ref.Document {
 		return nil, nil
 	}
 	selects := func(r rollout.Revision) bool {
@@ -286,7 +286,7 @@ func (f *follower) prolong(ctx context.Context, turn rollout.Turn) error {
 
 // interruptIfWithdrawn ends a trial that is still waiting for health when its turn is taken away.
 func (f *follower) interruptIfWithdrawn(ctx context.Context, turn rollout.Turn) {
-	records.Retry(ctx, func() error {
+	clock.Retry(ctx, func() error {
 		r, err := f.read(ctx)
 		if err != nil {
 			return err

@@ -12,10 +12,10 @@ import (
 
 	"github.com/corebox-os/corebox/pkg/app/backup/transfer"
 	"github.com/corebox-os/corebox/pkg/app/rollout"
-	"github.com/corebox-os/corebox/pkg/app/store/keys"
 	"github.com/corebox-os/corebox/pkg/app/store/records"
 	"github.com/corebox-os/corebox/pkg/box/projectdir"
 	"github.com/corebox-os/corebox/pkg/cluster/storetest"
+	"github.com/corebox-os/corebox/pkg/model/layout"
 	"github.com/corebox-os/corebox/pkg/model/project"
 )
 
@@ -44,8 +44,8 @@ func TestOnlyTheStoreEndsTheHoldOfAMove(t *testing.T) {
 	before, after := on(1, "a"), on(2, "b")
 	require.NoError(t, os.MkdirAll(l.Path(), 0o700))
 	assign(project.Assigned{Name: "db"})
-	put(keys.Specs+"shop", records.Encode(rollout.Group{Revisions: []rollout.Revision{before}}))
-	put(keys.Rollouts+"shop", records.Encode(rollout.Rollout{Target: before, Stable: before, Phase: rollout.Done}))
+	put(layout.Specs+"shop", records.Encode(rollout.Group{Revisions: []rollout.Revision{before}}))
+	put(layout.GroupRollouts+"shop", records.Encode(rollout.Rollout{Target: before, Stable: before, Phase: rollout.Done}))
 
 	put(transfer.ClaimKey("shop"), `{"id": "ours"}`)
 	require.False(t, isReleased(t.Context()), "the move may still be stored")
@@ -55,15 +55,15 @@ func TestOnlyTheStoreEndsTheHoldOfAMove(t *testing.T) {
 	cancel()
 	require.False(t, isReleased(cutOff), "there is no quorum")
 
-	put(keys.Specs+"shop", records.Encode(rollout.Group{Revisions: []rollout.Revision{before, after}}))
+	put(layout.Specs+"shop", records.Encode(rollout.Group{Revisions: []rollout.Revision{before, after}}))
 	require.False(t, isReleased(t.Context()), "it is stored, and its rollout has not begun")
-	put(keys.Rollouts+"shop", records.Encode(rollout.Rollout{Target: after, Stable: before, Phase: rollout.Reverting}))
+	put(layout.GroupRollouts+"shop", records.Encode(rollout.Rollout{Target: after, Stable: before, Phase: rollout.Reverting}))
 	require.True(t, isReleased(t.Context()), "it is reverted")
-	put(keys.Rollouts+"shop", records.Encode(rollout.Rollout{Target: after, Stable: before, Phase: rollout.Paused}))
+	put(layout.GroupRollouts+"shop", records.Encode(rollout.Rollout{Target: after, Stable: before, Phase: rollout.Paused}))
 	require.False(t, isReleased(t.Context()), "the other node has written")
 	back := on(3, "a")
 	back.Digest = "of a rollback"
-	put(keys.Specs+"shop", records.Encode(rollout.Group{Revisions: []rollout.Revision{before, after, back}}))
+	put(layout.Specs+"shop", records.Encode(rollout.Group{Revisions: []rollout.Revision{before, after, back}}))
 	require.False(t, isReleased(t.Context()), "the other node has yet to stop it")
 	assign()
 	require.True(t, isReleased(t.Context()), "the node has had its turn")

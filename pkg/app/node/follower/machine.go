@@ -12,13 +12,15 @@ import (
 	"os/exec"
 	"runtime/debug"
 
-	"github.com/corebox-os/corebox/pkg/app/store/records"
 	"github.com/corebox-os/corebox/pkg/box/projectdir"
 	"github.com/corebox-os/corebox/pkg/cluster/local"
 	"github.com/corebox-os/corebox/pkg/model/errcode"
 	"github.com/corebox-os/corebox/pkg/model/project"
 	"github.com/corebox-os/corebox/pkg/node/provision"
 )
+
+// HelperVerb is the hidden verb of nodectl that runs Serve.
+const HelperVerb = "group-trial"
 
 // A Verb is what a Machine is asked to do; see provision.Node's methods for groups.
 type Verb string
@@ -69,9 +71,9 @@ func Helper(root local.Root) Machine {
 		if request.Verb == Revert || request.Resume { // the last request of a turn
 			defer debug.FreeOSMemory() // an idle noded would keep its copies of the documents for minutes
 		}
-		cmd := &exec.Cmd{Path: "/proc/self/exe", Args: []string{"nodectl", records.HelperVerb}}
+		cmd := &exec.Cmd{Path: "/proc/self/exe", Args: []string{"nodectl", HelperVerb}}
 		if root == "/" && request.Verb != Confirm {
-			cmd = exec.Command("systemd-run", "--scope", "--quiet", "--collect", "--description=Group configuration", "/usr/bin/nodectl", records.HelperVerb)
+			cmd = exec.Command("systemd-run", "--scope", "--quiet", "--collect", "--description=Group configuration", "/usr/bin/nodectl", HelperVerb)
 		}
 		input, err := json.Marshal(request)
 		if err != nil {
@@ -90,7 +92,7 @@ func Helper(root local.Root) Machine {
 			err = json.Unmarshal(output.Bytes(), &reply)
 		}
 		if err != nil {
-			return reply, fmt.Errorf("cannot run nodectl %s: %w", records.HelperVerb, err)
+			return reply, fmt.Errorf("cannot run nodectl %s: %w", HelperVerb, err)
 		}
 		return reply, nil
 	}

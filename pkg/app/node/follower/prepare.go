@@ -11,8 +11,8 @@ import (
 	"slices"
 	"time"
 
+	"github.com/corebox-os/corebox/pkg/app/rollout"
 	"github.com/corebox-os/corebox/pkg/app/store/groupconfig"
-	"github.com/corebox-os/corebox/pkg/app/store/records"
 	"github.com/corebox-os/corebox/pkg/app/supply"
 	"github.com/corebox-os/corebox/pkg/box/projectdir"
 	"github.com/corebox-os/corebox/pkg/model/errcode"
@@ -151,7 +151,7 @@ func (p *preparation) prepare(ctx context.Context, d provision.GroupDocument) ([
 
 // fetch stores a definition on the node.
 func (p *preparation) fetch(ctx context.Context, fetcher *supply.Fetcher, id string) (project.Service, error) {
-	if !records.IsHex(id, 32) {
+	if !rollout.IsHex(id, 32) {
 		return project.Service{}, errors.New("its ID is invalid")
 	}
 	s, err := p.Service(id)

@@ -9,7 +9,7 @@ import (
 	"sync"
 
 	"github.com/corebox-os/corebox/pkg/app/rollout"
-	"github.com/corebox-os/corebox/pkg/app/store/records"
+	"github.com/corebox-os/corebox/pkg/base/clock"
 	"github.com/corebox-os/corebox/pkg/cluster/mirror"
 	"github.com/corebox-os/corebox/pkg/model/project"
 	"github.com/corebox-os/corebox/pkg/node/provision"
@@ -84,7 +84,7 @@ func (f *follower) persist(ctx context.Context, attempt func() error) {
 	retrying, succeeded := context.WithCancel(ctx)
 	defer succeeded()
 	var once sync.Once
-	records.Retry(retrying, func() error {
+	clock.Retry(retrying, func() error {
 		err := attempt()
 		if err == nil {
 			succeeded()
@@ -128,7 +128,7 @@ func (f *follower) attempt(ctx context.Context, turn rollout.Turn) (Reply, error
 // report tries again at once if another turn has written the record.
 func (f *follower) report(ctx context.Context, turn rollout.Turn, outcome Reply) error {
 	confirmed := project.ParseAssignmentRef(outcome.Held[turn.Project])
-	for range records.MaxGroups {
+	for range rollout.MaxGroups {
 		r, err := f.read(ctx)
 		p, has := r.about(turn)
 		if err != nil || !has {

@@ -16,6 +16,7 @@ import (
 
 	"github.com/corebox-os/corebox/pkg/app/rollout"
 	"github.com/corebox-os/corebox/pkg/app/store/records"
+	"github.com/corebox-os/corebox/pkg/cluster/keyspace"
 	"github.com/corebox-os/corebox/pkg/cluster/mirror"
 	"github.com/corebox-os/corebox/pkg/cluster/registry"
 	"github.com/corebox-os/corebox/pkg/model/finding"
@@ -86,7 +87,7 @@ func copyKeys[T any](ctx context.Context, store *clientv3.Client, prefix string,
 			v.changed.Store(true)
 		}
 	}
-	mirror.Follow(ctx, store, mirror.Prefix(prefix), mirror.Follower{
+	mirror.Follow(ctx, store, keyspace.Prefix(prefix), mirror.Follower{
 		Load: func() (func(*mvccpb.KeyValue), func()) {
 			all := map[string]T{}
 			return func(kv *mvccpb.KeyValue) { put(all, kv) }, func() { update(func() { *into = all }) }

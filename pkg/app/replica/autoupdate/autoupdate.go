@@ -85,7 +85,7 @@ func Run(ctx context.Context, replica Replica) {
 
 // round writes nothing, and starts no program, unless a check is due or a warning changes.
 func (u *autoUpdater) round(ctx context.Context, now time.Time) error {
-	leader, err := keys.Get(ctx, u.store, keys.Coordinator)
+	leader, err := keys.Get(ctx, u.store, layout.Coordinator)
 	if err != nil || string(leader) != u.replica.Name {
 		u.looks = nil
 		return err

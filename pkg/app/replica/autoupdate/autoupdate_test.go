@@ -10,7 +10,6 @@ import (
 
 	"github.com/corebox-os/corebox/pkg/app/client/catalog"
 	"github.com/corebox-os/corebox/pkg/app/rollout"
-	"github.com/corebox-os/corebox/pkg/app/store/keys"
 	"github.com/corebox-os/corebox/pkg/app/store/records"
 	"github.com/corebox-os/corebox/pkg/cluster/storetest"
 	"github.com/corebox-os/corebox/pkg/model/layout"
@@ -58,8 +57,8 @@ func TestAFailedUpdateHasOneWarningThatOutlastsTheCoordinator(t *testing.T) {
 	require.NoError(t, err)
 	put(catalog.TagChecks+"shop", string(checks))
 	warnings := func(coordinator string, state rollout.Rollout) map[string]string {
-		put(keys.Coordinator, coordinator)
-		put(keys.Rollouts+"shop", records.Encode(state))
+		put(layout.Coordinator, coordinator)
+		put(layout.GroupRollouts+"shop", records.Encode(state))
 		u := autoUpdater{store: store, replica: Replica{Name: "a"}, projects: map[string][]project.Service{"one": {web}}}
 		require.NoError(t, u.round(t.Context(), now))
 		m, err := records.Load(t.Context(), store, false)

@@ -13,6 +13,7 @@ import (
 	"github.com/corebox-os/corebox/pkg/cluster/storetest"
 	"github.com/corebox-os/corebox/pkg/model/egress"
 	"github.com/corebox-os/corebox/pkg/model/finding"
+	"github.com/corebox-os/corebox/pkg/model/layout"
 	"github.com/corebox-os/corebox/pkg/model/project"
 )
 
@@ -22,19 +23,19 @@ func TestAnOpenCopyIsWarnedOfUntilItIsConfined(t *testing.T) {
 		_, err := store.Put(t.Context(), key, value)
 		require.NoError(t, err)
 	}
-	put(keys.Coordinator, "a")
+	put(layout.Coordinator, "a")
 	u := autoUpdater{store: store, replica: Replica{Name: "a"}}
 	findingsAt := func(number int, label string) []finding.Finding {
 		web := project.Placement{Name: "web"}
 		text := project.Manifest{Compose: project.Format, Services: []project.Entry{{Placement: web, DefinitionID: label}}}.Encode()
-		r := rollout.Revision{Number: number, Digest: records.Digest(text), Services: []project.Placement{web}}
+		r := rollout.Revision{Number: number, Digest: rollout.Digest(text), Services: []project.Placement{web}}
 		plain, err := json.Marshal(project.Service{Name: "web"}.WithEgress(label))
 		require.NoError(t, err)
 		put(keys.Definition("staging", label), string(project.Pack(plain)))
 		put(keys.Document("staging", r.Digest), string(text))
 		put(keys.Terms("staging"), records.Encode(project.Terms{Causes: map[int]project.Cause{number: {CopyOf: "shop"}}}))
-		put(keys.Specs+"staging", records.Encode(rollout.Group{Revisions: []rollout.Revision{r}}))
-		put(keys.Rollouts+"staging", records.Encode(rollout.Rollout{Stable: r, Target: r, Phase: rollout.Done}))
+		put(layout.Specs+"staging", records.Encode(rollout.Group{Revisions: []rollout.Revision{r}}))
+		put(layout.GroupRollouts+"staging", records.Encode(rollout.Rollout{Stable: r, Target: r, Phase: rollout.Done}))
 		require.NoError(t, u.round(t.Context(), time.Now()))
 		m, err := records.Load(t.Context(), store, false)
 		require.NoError(t, err)

@@ -15,7 +15,10 @@ import (
 	"github.com/corebox-os/corebox/pkg/app/store/blobstore"
 	"github.com/corebox-os/corebox/pkg/app/store/keys"
 	"github.com/corebox-os/corebox/pkg/app/store/records"
+	"github.com/corebox-os/corebox/pkg/base/clock"
+	"github.com/corebox-os/corebox/pkg/cluster/keyspace"
 	"github.com/corebox-os/corebox/pkg/cluster/mirror"
+	"github.com/corebox-os/corebox/pkg/model/layout"
 	"github.com/corebox-os/corebox/pkg/model/project"
 )
 
@@ -27,14 +30,14 @@ func (d *Server) blobs() blobstore.Store {
 // deletes the images that have left the groups' histories.
 func (d *Server) KeepImages(ctx context.Context) {
 	reported := ""
-	records.Retry(ctx, func() error {
-		reply, err := keys.Commit(ctx, d.Store, nil, clientv3.OpGet(keys.Specs, clientv3.WithPrefix()))
+	clock.Retry(ctx, func() error {
+		reply, err := keys.Commit(ctx, d.Store, nil, clientv3.OpGet(layout.Specs, clientv3.WithPrefix()))
 		if err != nil {
 			return err
 		}
 		groups := map[string]rollout.Group{}
 		for _, kv := range reply.Responses[0].GetResponseRange().Kvs {
-			records.Decode(groups, keys.Specs, string(kv.Key), kv.Value)
+			records.Decode(groups, layout.Specs, string(kv.Key), kv.Value)
 		}
 		used, err := d.usedBlobs(ctx, groups)
 		if err != nil {
@@ -56,7 +59,7 @@ func (d *Server) KeepImages(ctx context.Context) {
 }
 
 func awaitSpecs(ctx context.Context, store *clientv3.Client, after int64) error {
-	return mirror.Watch(ctx, store, []mirror.Range{mirror.Prefix(keys.Specs)}, after, func([]*mvccpb.Event) bool { return false })
+	return mirror.Watch(ctx, store, []keyspace.Range{keyspace.Prefix(layout.Specs)}, after, func([]*mvccpb.Event) bool { return false })
 }
 
 // usedBlobs returns the files that the revisions need.
@@ -81,7 +84,7 @@ func (d *Server) usedBlobs(ctx context.Context, groups map[string]rollout.Group)
 			}
 			for _, e := range m.Services {
 				for _, digest := range e.Blobs {
-					if records.IsHex(digest, 64) {
+					if rollout.IsHex(digest, 64) {
 						used[d.blobs().File(name, digest)] = true
 					}
 				}

@@ -10,9 +10,9 @@ import (
 	"net/http"
 	"slices"
 
+	"github.com/corebox-os/corebox/pkg/app/rollout"
 	"github.com/corebox-os/corebox/pkg/app/store/blobstore"
 	"github.com/corebox-os/corebox/pkg/app/store/gateway"
-	"github.com/corebox-os/corebox/pkg/app/store/records"
 	"github.com/corebox-os/corebox/pkg/cluster/local"
 	"github.com/corebox-os/corebox/pkg/cluster/registry"
 )
@@ -21,7 +21,7 @@ import (
 func (d *Server) serveGather(w http.ResponseWriter, r *http.Request, group, _ string) {
 	var wanted blobstore.Wanted
 	err := json.NewDecoder(http.MaxBytesReader(w, r.Body, blobstore.MaxWanted)).Decode(&wanted)
-	if err != nil || slices.ContainsFunc(wanted.Digests, func(digest string) bool { return !records.IsHex(digest, 64) }) {
+	if err != nil || slices.ContainsFunc(wanted.Digests, func(digest string) bool { return !rollout.IsHex(digest, 64) }) {
 		http.Error(w, fmt.Sprintf("expected SHA-256 digests in at most %d MiB of JSON", blobstore.MaxWanted>>20), http.StatusBadRequest)
 		return
 	}

@@ -8,14 +8,14 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/corebox-os/corebox/pkg/app/rollout"
 	"github.com/corebox-os/corebox/pkg/app/store/blobstore"
-	"github.com/corebox-os/corebox/pkg/app/store/records"
 	"github.com/corebox-os/corebox/pkg/model/layout"
 )
 
 func TestWhoMayHaveAReplicaGatherBlobs(t *testing.T) {
 	f := newServerFleet(t)
-	digest := records.Digest([]byte("of another group"))
+	digest := rollout.Digest([]byte("of another group"))
 	require.NoError(t, blobstore.Write(f.server.blobs().File("blog", digest), digest, strings.NewReader("of another group")))
 	wanted := `{"digests":["` + digest + `"]}`
 	check := func(chain []*x509.Certificate, group, body string, status int, want string) {

@@ -29,7 +29,7 @@ func TestANodeGetsTheSavedImagesOfItsOwnServices(t *testing.T) {
 	own, lost, other := project.Image{Pinned: "own"}, project.Image{Pinned: "lost"}, project.Image{Pinned: "other"}
 	elsewhere := project.Placement{Name: "db", Constraints: f.selector("role=db")}
 	r := f.revision(1, "", project.Entry{DefinitionID: definitionID(1)}, project.Entry{DefinitionID: definitionID(2), Placement: elsewhere})
-	f.put(keys.Rollouts+"shop", records.Encode(rollout.Rollout{Stable: r, Target: r}))
+	f.put(layout.GroupRollouts+"shop", records.Encode(rollout.Rollout{Stable: r, Target: r}))
 	for id, images := range map[int][]project.Image{1: {own, lost}, 2: {other}} {
 		plain, err := json.Marshal(project.Service{Images: images})
 		require.NoError(t, err)
@@ -83,7 +83,7 @@ func TestALabelOfItsOwnGetsANodeNoPrivateImage(t *testing.T) {
 		f, image := newServerFleet(t), project.Image{Pinned: "db"}
 		f.put(layout.Nodes+callertest.Name, fmt.Sprintf(`{"name": %q, "id": %q, "labels": {"db": ""}}`, callertest.Name, callertest.ID))
 		r := f.revision(1, "db", project.Entry{DefinitionID: definitionID(1), Private: c.isPrivate})
-		f.put(keys.Rollouts+"shop", records.Encode(rollout.Rollout{Stable: r, Target: r}))
+		f.put(layout.GroupRollouts+"shop", records.Encode(rollout.Rollout{Stable: r, Target: r}))
 		plain, err := json.Marshal(project.Service{Images: []project.Image{image}, RegistryAuth: c.login})
 		require.NoError(t, err)
 		f.put(keys.Definition("shop", definitionID(1)), string(project.Pack(plain)))

@@ -91,7 +91,7 @@ func refuseUnknown(w http.ResponseWriter, _ *http.Request) {
 
 func (d *Server) serve(w http.ResponseWriter, r *http.Request, route route) {
 	group, id := r.PathValue("group"), r.PathValue("id")
-	if registry.CheckName(group) != nil || !records.IsHex(id, route.idDigits) {
+	if registry.CheckName(group) != nil || !rollout.IsHex(id, route.idDigits) {
 		refuseUnknown(w, r)
 		return
 	}
@@ -141,7 +141,7 @@ func (d *Server) member(ctx context.Context, chain []*x509.Certificate) (n regis
 // runs returns nil if a node is entitled to one of the services that selects chooses. selects may also mark a service as private.
 func (d *Server) runs(ctx context.Context, n registry.Node, group string, selects func(*project.Entry) bool) error {
 	var state rollout.Rollout
-	if err := keys.GetJSON(ctx, d.Store, keys.Rollouts+group, &state); err != nil {
+	if err := keys.GetJSON(ctx, d.Store, layout.GroupRollouts+group, &state); err != nil {
 		return err
 	}
 	n = records.WithFacts(n)

@@ -76,7 +76,7 @@ func (f serverFleet) selector(text string) rollout.Selector {
 // revision stores the document and the definitions of a revision of the group shop.
 func (f serverFleet) revision(number int, selector string, entries ...project.Entry) rollout.Revision {
 	text := project.Manifest{Compose: project.Format, Services: entries}.Encode()
-	r := rollout.Revision{Number: number, Digest: records.Digest(text), Selector: f.selector(selector)}
+	r := rollout.Revision{Number: number, Digest: rollout.Digest(text), Selector: f.selector(selector)}
 	f.put(keys.Document("shop", r.Digest), string(text))
 	for _, e := range entries {
 		r.Services = append(r.Services, e.Placement)
@@ -90,7 +90,7 @@ func definitionID(n int) string { return fmt.Sprintf("%032x", n) }
 func TestWhichNodesGetADefinition(t *testing.T) {
 	f := newServerFleet(t)
 	onDB := project.Placement{Constraints: f.selector("db")}
-	f.put(keys.Rollouts+"shop", records.Encode(rollout.Rollout{
+	f.put(layout.GroupRollouts+"shop", records.Encode(rollout.Rollout{
 		Stable: f.revision(1, "zone=a", project.Entry{DefinitionID: definitionID(0)}),
 		Target: f.revision(3, "zone", project.Entry{DefinitionID: definitionID(1)}, project.Entry{DefinitionID: definitionID(2), Placement: onDB},
 			project.Entry{DefinitionID: definitionID(3), Placement: onDB, Private: true}),
@@ -122,10 +122,10 @@ func TestWhichNodesGetADefinition(t *testing.T) {
 func TestWhoMayUseAServer(t *testing.T) {
 	f := newServerFleet(t)
 	const image = "the image"
-	blob, definition := "shop/"+blobstore.Blobs+"/"+records.Digest([]byte(image)), "shop/"+blobstore.Definitions+"/"+definitionID(1)
-	f.put(keys.Rollouts+"shop", records.Encode(rollout.Rollout{Target: f.revision(1, "", project.Entry{DefinitionID: definitionID(1), Blobs: []string{records.Digest([]byte(image))}})}))
+	blob, definition := "shop/"+blobstore.Blobs+"/"+rollout.Digest([]byte(image)), "shop/"+blobstore.Definitions+"/"+definitionID(1)
+	f.put(layout.GroupRollouts+"shop", records.Encode(rollout.Rollout{Target: f.revision(1, "", project.Entry{DefinitionID: definitionID(1), Blobs: []string{rollout.Digest([]byte(image))}})}))
 	f.put(layout.Nodes+callertest.Name, `{"name":"n1","id":"`+callertest.ID+`"}`)
-	require.NoError(f, blobstore.Write(f.server.blobs().File("shop", records.Digest([]byte(image))), records.Digest([]byte(image)), strings.NewReader(image)))
+	require.NoError(f, blobstore.Write(f.server.blobs().File("shop", rollout.Digest([]byte(image))), rollout.Digest([]byte(image)), strings.NewReader(image)))
 	check := func(name string, chain []*x509.Certificate, reads, writes, relays bool) {
 		t.Helper()
 		for _, call := range []struct {
@@ -155,7 +155,7 @@ func TestWhoMayUseAServer(t *testing.T) {
 	if response := f.ask(f.deployer("ci", true), http.MethodGet, "other/"+blobstore.Definitions+"/"+definitionID(1), ""); response.Code != http.StatusForbidden {
 		t.Errorf("a deployer of another group: got %d", response.Code)
 	}
-	if response := f.ask(f.as(layout.Node), http.MethodGet, "shop/"+blobstore.Blobs+"/"+records.Digest(nil), ""); response.Code != http.StatusForbidden {
+	if response := f.ask(f.as(layout.Node), http.MethodGet, "shop/"+blobstore.Blobs+"/"+rollout.Digest(nil), ""); response.Code != http.StatusForbidden {
 		t.Errorf("an image that the node does not run: got %d", response.Code)
 	}
 }
@@ -164,11 +164,11 @@ func TestAServerRefusesMalformedRequests(t *testing.T) {
 	f := newServerFleet(t)
 	operator, blobs, path := f.as(layout.Operator), "/"+blobstore.Blobs+"/", "/"+blobstore.Definitions+"/"
 	for _, call := range [][2]string{
-		{http.MethodPut, ".." + blobs + records.Digest(nil)}, {http.MethodGet, "shop" + blobs + "../" + records.Digest(nil)[3:]}, {http.MethodGet, "shop" + path + "salt"},
-		{http.MethodGet, "shop" + blobs + definitionID(1)}, {http.MethodGet, "shop" + path + records.Digest(nil)},
+		{http.MethodPut, ".." + blobs + rollout.Digest(nil)}, {http.MethodGet, "shop" + blobs + "../" + rollout.Digest(nil)[3:]}, {http.MethodGet, "shop" + path + "salt"},
+		{http.MethodGet, "shop" + blobs + definitionID(1)}, {http.MethodGet, "shop" + path + rollout.Digest(nil)},
 		{http.MethodGet, "shop" + blobs + strings.Repeat("z", 64)},
 		{http.MethodPost, "shop/other"}, {http.MethodGet, "shop/" + blobstore.Blobs}, {http.MethodPut, backupsOfShop}, {http.MethodGet, "../" + blobstore.Backups},
-		{http.MethodPut, "shop" + path + definitionID(1)}, {http.MethodDelete, "shop" + blobs + records.Digest(nil)},
+		{http.MethodPut, "shop" + path + definitionID(1)}, {http.MethodDelete, "shop" + blobs + rollout.Digest(nil)},
 	} {
 		want := http.StatusBadRequest
 		if strings.Contains(call[1], "..") { // a ServeMux only names the clean path
@@ -181,7 +181,7 @@ func TestAServerRefusesMalformedRequests(t *testing.T) {
 	if response := f.ask(f.deployer("ci", true), http.MethodPost, gateway.Path, "\xff"); response.Code != http.StatusBadRequest {
 		t.Errorf("a damaged transaction: got %d", response.Code)
 	}
-	response := f.ask(operator, http.MethodPut, "shop"+blobs+records.Digest(nil), "another image")
+	response := f.ask(operator, http.MethodPut, "shop"+blobs+rollout.Digest(nil), "another image")
 	if left, err := os.ReadDir(f.server.blobs().File("shop", "")); response.Code == http.StatusOK || len(left) > 0 {
 		t.Errorf("an image with another digest: got %d, and %v, %v", response.Code, left, err)
 	}
@@ -191,15 +191,15 @@ func TestOnlyOldUnusedImagesAreDeleted(t *testing.T) {
 	f := newServerFleet(t)
 	old := time.Now().Add(-blobstore.Grace - time.Minute)
 	names := []string{"in the history", "just uploaded", "about to be used", "unused"}
-	path := func(name string) string { return f.server.blobs().File("shop", records.Digest([]byte(name))) }
+	path := func(name string) string { return f.server.blobs().File("shop", rollout.Digest([]byte(name))) }
 	for _, name := range names {
-		require.NoError(f, blobstore.Write(path(name), records.Digest([]byte(name)), strings.NewReader(name)))
+		require.NoError(f, blobstore.Write(path(name), rollout.Digest([]byte(name)), strings.NewReader(name)))
 		if name != "just uploaded" {
 			require.NoError(f, os.Chtimes(path(name), old, old))
 		}
 	}
-	f.ask(f.as(layout.Operator), http.MethodHead, "shop/"+blobstore.Blobs+"/"+records.Digest([]byte("about to be used")), "")
-	earlier := f.revision(1, "", project.Entry{Blobs: []string{records.Digest([]byte("in the history"))}})
+	f.ask(f.as(layout.Operator), http.MethodHead, "shop/"+blobstore.Blobs+"/"+rollout.Digest([]byte("about to be used")), "")
+	earlier := f.revision(1, "", project.Entry{Blobs: []string{rollout.Digest([]byte("in the history"))}})
 	earlier.Services = nil // as the nodectl of an earlier release leaves it
 	used, err := f.server.usedBlobs(t.Context(), map[string]rollout.Group{"shop": {Revisions: []rollout.Revision{earlier, f.revision(2, "", project.Entry{})}}})
 	require.NoError(f, err)
@@ -240,15 +240,15 @@ func TestADeployerMayUseOnlyTheSelectorInEffect(t *testing.T) {
 	f := newServerFleet(t)
 	stable := rollout.Revision{Number: 1, Selector: f.selector("role=web")}
 	failed := rollout.Revision{Number: 2, Strategy: rollout.Strategy{Parallel: 1}, Timeout: time.Minute, Author: "ci"}
-	f.put(keys.Specs+"shop", records.Encode(rollout.Group{Revisions: []rollout.Revision{stable, failed}}))
-	f.put(keys.Rollouts+"shop", records.Encode(rollout.Rollout{Stable: stable, Target: failed, Phase: rollout.Reverted}))
+	f.put(layout.Specs+"shop", records.Encode(rollout.Group{Revisions: []rollout.Revision{stable, failed}}))
+	f.put(layout.GroupRollouts+"shop", records.Encode(rollout.Rollout{Stable: stable, Target: failed, Phase: rollout.Reverted}))
 	for _, test := range []struct {
 		selector string
 		want     int
 	}{{"", http.StatusForbidden}, {"role=web", http.StatusOK}} {
 		added := failed
 		added.Number, added.Selector = 3, f.selector(test.selector)
-		put := &pb.PutRequest{Key: []byte(keys.Specs + "shop"), Value: []byte(records.Encode(rollout.Group{Revisions: []rollout.Revision{stable, failed, added}}))}
+		put := &pb.PutRequest{Key: []byte(layout.Specs + "shop"), Value: []byte(records.Encode(rollout.Group{Revisions: []rollout.Revision{stable, failed, added}}))}
 		body, err := proto.Marshal(&pb.TxnRequest{Success: []*pb.RequestOp{{Request: &pb.RequestOp_RequestPut{RequestPut: put}}}})
 		require.NoError(f, err)
 		if response := f.ask(f.deployer("ci", true), http.MethodPost, gateway.Path, string(body)); response.Code != test.want {

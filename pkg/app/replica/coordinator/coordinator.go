@@ -20,6 +20,7 @@ import (
 	"github.com/corebox-os/corebox/pkg/app/store/keys"
 	"github.com/corebox-os/corebox/pkg/app/store/records"
 	"github.com/corebox-os/corebox/pkg/app/store/stage"
+	"github.com/corebox-os/corebox/pkg/base/clock"
 	"github.com/corebox-os/corebox/pkg/cluster/events"
 	"github.com/corebox-os/corebox/pkg/model/layout"
 	"github.com/corebox-os/corebox/pkg/model/project"
@@ -29,9 +30,9 @@ import (
 // coordinator, it hands out turns; on the others it only watches the coordinator's key. Another
 // replica takes over ttl after the coordinator has died.
 func Run(ctx context.Context, store *clientv3.Client, node string, ttl time.Duration, log *logrus.Entry) {
-	records.Retry(ctx, func() error {
-		return records.Lead(ctx, store, keys.Coordinator, node, ttl, func(term int64) error {
-			m, err := records.LoadWith(ctx, store, []string{keys.Specs, layout.Locks})
+	clock.Retry(ctx, func() error {
+		return records.Lead(ctx, store, layout.Coordinator, node, ttl, func(term int64) error {
+			m, err := records.LoadWith(ctx, store, []string{layout.Specs, layout.Locks})
 			if err != nil {
 				return err
 			}
@@ -58,7 +59,7 @@ type coordinator struct {
 // work writes all steps that are due. A write that loses a race is no error: the winner's
 // arrives through the watch.
 func (c *coordinator) work(ctx context.Context) (poll bool, err error) {
-	if c.Versions[keys.Coordinator].Revision != c.term {
+	if c.Versions[layout.Coordinator].Revision != c.term {
 		return false, errors.New("the coordinator's lease has ended")
 	}
 	if err := c.sweep(ctx); err != nil {
@@ -109,7 +110,7 @@ func (c *coordinator) take(ctx context.Context, step rollout.Step, bars project.
 		return c.write(ctx, clientv3.OpPut(layout.Progress+step.Node, records.Encode(step.Progress)))
 	}
 	before := c.Rollouts[step.Group]
-	written, err = c.write(records.WithOutcome(ctx, step.Group, before, step.Rollout), clientv3.OpPut(keys.Rollouts+step.Group, records.Encode(step.Rollout)))
+	written, err = c.write(records.WithOutcome(ctx, step.Group, before, step.Rollout), clientv3.OpPut(layout.GroupRollouts+step.Group, records.Encode(step.Rollout)))
 	isNews := before.Phase != step.Rollout.Phase || !before.Target.Is(step.Rollout.Target)
 	if written && isNews {
 		c.log.WithFields(logrus.Fields{"group": step.Group, "revision": step.Rollout.Target.Number, "phase": step.Rollout.Phase}).Info("rollout")
@@ -132,7 +133,7 @@ func (c *coordinator) sweep(ctx context.Context) error {
 	}
 	for name := range c.Rollouts {
 		if _, exists := c.Groups[name]; !exists {
-			orphans[keys.Rollouts+name] = keys.Specs + name
+			orphans[layout.GroupRollouts+name] = layout.Specs + name
 		}
 	}
 	for _, key := range c.staleRuns() {
@@ -156,7 +157,7 @@ func (c *coordinator) endPauses(ctx context.Context) (areEnded bool, err error) 
 		if exists && !isDeleted {
 			continue
 		}
-		if written, err := c.write(events.Quiet(ctx), clientv3.OpDelete(keys.Pauses+name)); !written {
+		if written, err := c.write(events.Quiet(ctx), clientv3.OpDelete(layout.Pauses+name)); !written {
 			return false, err
 		}
 	}
@@ -165,7 +166,7 @@ func (c *coordinator) endPauses(ctx context.Context) (areEnded bool, err error) 
 
 func (c *coordinator) write(ctx context.Context, op clientv3.Op, conditions ...clientv3.Cmp) (written bool, err error) {
 	key := string(op.KeyBytes())
-	reply, err := keys.Commit(ctx, c.store, append(conditions, keys.Unchanged(keys.Coordinator, c.term), c.Unchanged(key)), op)
+	reply, err := keys.Commit(ctx, c.store, append(conditions, keys.Unchanged(layout.Coordinator, c.term), c.Unchanged(key)), op)
 	if err != nil {
 		return false, fmt.Errorf("cannot write %s: %w", key, err)
 	}

@@ -19,10 +19,10 @@ import (
 
 // coordinator returns one that has read the store, and follows nothing.
 func (f *fleet) coordinator(ctx context.Context) *coordinator {
-	f.put(keys.Coordinator, "test")
-	m, err := records.LoadWith(ctx, f.store, []string{keys.Specs, layout.Locks})
+	f.put(layout.Coordinator, "test")
+	m, err := records.LoadWith(ctx, f.store, []string{layout.Specs, layout.Locks})
 	require.NoError(f, err)
-	return &coordinator{Cache: m, store: f.store, term: m.Versions[keys.Coordinator].Revision, log: storetest.Quiet()}
+	return &coordinator{Cache: m, store: f.store, term: m.Versions[layout.Coordinator].Revision, log: storetest.Quiet()}
 }
 
 func TestANewNameWaitsForTheLockOfANodeThatIsDown(t *testing.T) {
@@ -92,14 +92,14 @@ func (f *fleet) setProject(s project.Service) error {
 	if err != nil {
 		return err
 	}
-	entry := project.Entry{Placement: project.Placement{Name: s.Name}, DefinitionID: records.Digest(plain)[:32]}
+	entry := project.Entry{Placement: project.Placement{Name: s.Name}, DefinitionID: rollout.Digest(plain)[:32]}
 	text := project.Manifest{Compose: project.Format, Services: []project.Entry{entry}}.Encode()
 	history := f.open().Groups["shop"]
 	history.Revisions = append(history.Revisions, rollout.Revision{
-		Number: history.Latest().Number + 1, Digest: records.Digest(text), Strategy: rollout.Strategy{Parallel: 1}, Timeout: time.Minute, Services: []project.Placement{entry.Placement},
+		Number: history.Latest().Number + 1, Digest: rollout.Digest(text), Strategy: rollout.Strategy{Parallel: 1}, Timeout: time.Minute, Services: []project.Placement{entry.Placement},
 	})
 	f.put(keys.Definition("shop", entry.DefinitionID), string(project.Pack(plain)))
-	f.put(keys.Document("shop", records.Digest(text)), string(text))
-	f.put(keys.Specs+"shop", records.Encode(history))
+	f.put(keys.Document("shop", rollout.Digest(text)), string(text))
+	f.put(layout.Specs+"shop", records.Encode(history))
 	return nil
 }

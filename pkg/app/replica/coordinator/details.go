@@ -52,7 +52,7 @@ func (c *coordinator) known(ctx context.Context, state rollout.State) (stage.Kno
 	known.RolloutAges, known.Checks = map[string]time.Duration{}, map[string]stage.Checks{}
 	for name, r := range c.Rollouts {
 		known.Checks[name] = r.Batch.Checks(name, func(node string) map[string]bool { return c.Live[node].SoakChecks })
-		known.RolloutAges[name] = time.Since(c.Versions[keys.Rollouts+name].Seen)
+		known.RolloutAges[name] = time.Since(c.Versions[layout.GroupRollouts+name].Seen)
 	}
 	known.Handoffs = map[string]stage.Handoff{}
 	for name, claim := range c.Claims {

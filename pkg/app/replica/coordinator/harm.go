@@ -14,6 +14,7 @@ import (
 	"github.com/corebox-os/corebox/pkg/app/store/records"
 	"github.com/corebox-os/corebox/pkg/app/store/stage"
 	"github.com/corebox-os/corebox/pkg/model/finding"
+	"github.com/corebox-os/corebox/pkg/model/layout"
 )
 
 // This file tells the coordinator what has stopped working during a rollout, from the findings that the nodes report.
@@ -23,7 +24,7 @@ func (c *coordinator) updateBaselines(ctx context.Context) (areStored bool, err 
 	var ops []clientv3.Op
 	for name := range c.Baselines {
 		if c.Rollouts[name].Phase != rollout.Rolling {
-			ops = append(ops, clientv3.OpDelete(keys.Baselines+name))
+			ops = append(ops, clientv3.OpDelete(layout.Baselines+name))
 		}
 	}
 	for name, r := range c.Rollouts {
@@ -31,7 +32,7 @@ func (c *coordinator) updateBaselines(ctx context.Context) (areStored bool, err 
 			continue
 		}
 		if next := c.nextBaseline(name); !maps.EqualFunc(next, c.Baselines[name], slices.Equal) {
-			ops = append(ops, clientv3.OpPut(keys.Baselines+name, records.Encode(next)))
+			ops = append(ops, clientv3.OpPut(layout.Baselines+name, records.Encode(next)))
 		}
 	}
 	for _, op := range ops {
@@ -47,8 +48,8 @@ const broken = ": broken"
 
 // nextBaseline adds each node as soon as that can say what works. It forgets what has recovered, which has no excuse if it
 // breaks again. A project's service recovers only in a soak: at other times it may just have been started again.
-func (c *coordinator) nextBaseline(group string) records.Baseline {
-	b := records.Baseline{}
+func (c *coordinator) nextBaseline(group string) keys.Baseline {
+	b := keys.Baseline{}
 	maps.Copy(b, c.Baselines[group])
 	isConfig, batch := !isProject(c.Rollouts[group]), c.Rollouts[group].Batch
 	for node := range c.Live {
@@ -135,7 +136,7 @@ func (c *coordinator) harm(state rollout.State, now time.Time) map[string]stage.
 }
 
 // problemsSince returns the nodes that have gone down and, for a config, the new problems of the nodes that are not in a turn.
-func (c *coordinator) problemsSince(b records.Baseline, group string) (all []finding.Finding) {
+func (c *coordinator) problemsSince(b keys.Baseline, group string) (all []finding.Finding) {
 	for _, node := range slices.Sorted(maps.Keys(b)) {
 		if _, isUp := c.Live[node]; !isUp {
 			all = append(all, finding.Finding{Kind: finding.Down, Subject: finding.Subject{Node: node}, Cause: "it is off, or cut off from the store"})
@@ -156,7 +157,7 @@ func (c *coordinator) problemsSince(b records.Baseline, group string) (all []fin
 }
 
 // ailmentsSince returns the services of a revision that do not work on a node, and that the baseline does not have as broken there.
-func (c *coordinator) ailmentsSince(b records.Baseline, group string, r rollout.Revision) (all []stage.Ailment) {
+func (c *coordinator) ailmentsSince(b keys.Baseline, group string, r rollout.Revision) (all []stage.Ailment) {
 	for _, node := range slices.Sorted(maps.Keys(b)) {
 		now := c.Live[node].Findings
 		for _, s := range r.Services {

@@ -26,7 +26,7 @@ func TestTheNextCoordinatorKnowsWhatWorkedBeforeARollout(t *testing.T) {
 	}
 	require.NoError(t, f.setProject(project.Service{Name: "web"}))
 	first := f.open().Groups["shop"].Latest()
-	f.put(keys.Rollouts+"shop", records.Encode(rollout.Rollout{Target: first, Stable: first, Phase: rollout.Done}))
+	f.put(layout.GroupRollouts+"shop", records.Encode(rollout.Rollout{Target: first, Stable: first, Phase: rollout.Done}))
 	require.NoError(t, f.setProject(project.Service{Name: "web", Completes: true}))
 	ailments := func() []stage.Ailment {
 		c := f.coordinator(t.Context())
@@ -60,8 +60,8 @@ func TestABaselineForgetsWhatHasRecovered(t *testing.T) {
 	} {
 		f := newFleet(t)
 		f.put(layout.Live+"n1", `{"findings":[`+c.findings+`]}`)
-		f.put(keys.Rollouts+"shop", records.Encode(c.rollout))
-		f.put(keys.Baselines+"shop", records.Encode(records.Baseline{"n1": {c.line}}))
+		f.put(layout.GroupRollouts+"shop", records.Encode(c.rollout))
+		f.put(layout.Baselines+"shop", records.Encode(keys.Baseline{"n1": {c.line}}))
 		require.Equal(t, c.isExcused, len(f.coordinator(t.Context()).nextBaseline("shop")["n1"]) > 0, name)
 	}
 }

@@ -12,6 +12,7 @@ import (
 	"github.com/corebox-os/corebox/pkg/app/store/placement"
 	"github.com/corebox-os/corebox/pkg/app/store/records"
 	"github.com/corebox-os/corebox/pkg/cluster/events"
+	"github.com/corebox-os/corebox/pkg/model/layout"
 	"github.com/corebox-os/corebox/pkg/model/project"
 )
 
@@ -39,7 +40,7 @@ func (c *coordinator) tieCompanions(ctx context.Context) (isDone bool, err error
 		}
 		group.Revisions = slices.Clone(group.Revisions)
 		group.Revisions[at].Services = services
-		if written, err := c.write(events.Quiet(ctx), clientv3.OpPut(keys.Specs+name, records.Encode(group))); !written {
+		if written, err := c.write(events.Quiet(ctx), clientv3.OpPut(layout.Specs+name, records.Encode(group))); !written {
 			return false, err
 		}
 	}

@@ -19,6 +19,7 @@ import (
 
 	"github.com/corebox-os/corebox/pkg/app/store/following"
 	"github.com/corebox-os/corebox/pkg/app/store/records"
+	"github.com/corebox-os/corebox/pkg/base/clock"
 	"github.com/corebox-os/corebox/pkg/cluster/local"
 	"github.com/corebox-os/corebox/pkg/cluster/mirror"
 	"github.com/corebox-os/corebox/pkg/model/layout"
@@ -40,7 +41,7 @@ type Replica struct {
 func Run(ctx context.Context, r Replica) {
 	_ = os.RemoveAll(r.Dir) // a crash may have left it, and each attempt removes it too
 	failed := func(err error) { r.Log.WithError(err).Debug("not following the repository") }
-	records.Retry(ctx, func() error { return r.standBy(ctx) }, failed)
+	clock.Retry(ctx, func() error { return r.standBy(ctx) }, failed)
 }
 
 // standBy does not go by the coordinator of rollouts, which may be of a release that cannot follow.

@@ -19,6 +19,8 @@ import (
 	"github.com/corebox-os/corebox/pkg/app/store/keys"
 	"github.com/corebox-os/corebox/pkg/app/store/records"
 	"github.com/corebox-os/corebox/pkg/app/store/upgrades"
+	"github.com/corebox-os/corebox/pkg/base/clock"
+	"github.com/corebox-os/corebox/pkg/cluster/keyspace"
 	"github.com/corebox-os/corebox/pkg/cluster/local"
 	"github.com/corebox-os/corebox/pkg/cluster/mirror"
 	"github.com/corebox-os/corebox/pkg/cluster/registry"
@@ -41,9 +43,9 @@ func (r Replica) Run(ctx context.Context, store *clientv3.Client, ttl time.Durat
 	var keeper sync.WaitGroup
 	defer keeper.Wait()
 	keeper.Go(func() {
-		records.Retry(ctx, func() error { return r.keepBundles(ctx, store) }, func(error) {}) // the session reports an unreachable store
+		clock.Retry(ctx, func() error { return r.keepBundles(ctx, store) }, func(error) {}) // the session reports an unreachable store
 	})
-	records.Retry(ctx, func() error {
+	clock.Retry(ctx, func() error {
 		reply, err := keys.Commit(ctx, store, nil, clientv3.OpGet(layout.UpgradeOrders, clientv3.WithCountOnly()))
 		if err != nil {
 			return err
@@ -68,7 +70,7 @@ func (r Replica) drive(ctx context.Context, store *clientv3.Client, term int64) 
 	if err != nil {
 		return err
 	}
-	reading, cancel := context.WithTimeout(ctx, keys.Timeout)
+	reading, cancel := context.WithTimeout(ctx, keyspace.Timeout)
 	defer cancel()
 	state, err := upgrades.Read(reading, store)
 	if err != nil {

@@ -12,7 +12,7 @@ import (
 	clientv3 "go.etcd.io/etcd/client/v3"
 
 	"github.com/corebox-os/corebox/pkg/app/store/keys"
-	"github.com/corebox-os/corebox/pkg/app/store/records"
+	"github.com/corebox-os/corebox/pkg/cluster/keyspace"
 	"github.com/corebox-os/corebox/pkg/cluster/secret"
 	"github.com/corebox-os/corebox/pkg/model/gitsource"
 	"github.com/corebox-os/corebox/pkg/model/layout"
@@ -41,7 +41,8 @@ func Read(ctx context.Context, store clientv3.KV) (Snapshot, error) {
 	if s.Settings.URL == "" {
 		return s, nil
 	}
-	s.IsRehearsal, err = records.IsRehearsal(ctx, store)
+	recovery, err := keys.Rehearsal.Read(ctx, store, keyspace.Stale())
+	s.IsRehearsal = recovery.Value.IsRehearsal
 	return s, err
 }
 
@@ -179,13 +180,9 @@ var ErrNoSecret = errors.New("the cluster lacks the secret that --secret names; 
 
 // SecretVersions returns the version of each secret, by its name.
 func SecretVersions(ctx context.Context, store clientv3.KV) (map[string]string, error) {
-	reply, err := keys.Commit(ctx, store, nil, clientv3.OpGet(layout.SecretIndex, clientv3.WithPrefix()))
+	indexes, err := keys.SecretIndex.List(ctx, store)
 	if err != nil {
 		return nil, fmt.Errorf("cannot list the secrets: %w", err)
-	}
-	indexes := map[string]secret.Index{}
-	for _, kv := range reply.Responses[0].GetResponseRange().Kvs {
-		records.Decode(indexes, layout.SecretIndex, string(kv.Key), kv.Value)
 	}
 	versions := map[string]string{}
 	for name, index := range indexes {

@@ -16,7 +16,6 @@ import (
 
 	"github.com/corebox-os/corebox/pkg/app/rollout"
 	"github.com/corebox-os/corebox/pkg/app/store/keys"
-	"github.com/corebox-os/corebox/pkg/app/store/records"
 	"github.com/corebox-os/corebox/pkg/cluster/pki"
 	"github.com/corebox-os/corebox/pkg/model/layout"
 )
@@ -83,7 +82,7 @@ func (who Deployer) CheckRevisions(name string, old, next rollout.Group, state r
 	for _, r := range old.Revisions {
 		if len(kept) > 0 && reflect.DeepEqual(kept[0], r) {
 			kept = kept[1:]
-		} else if r.Number > added.Number-records.MaxHistory || r.Is(state.Stable) {
+		} else if r.Number > added.Number-rollout.MaxHistory || r.Is(state.Stable) {
 			return Denial("a deployer cannot change a group's history")
 		}
 	}
@@ -94,7 +93,7 @@ func (who Deployer) CheckRevisions(name string, old, next rollout.Group, state r
 }
 
 func checkLimits(name string, r rollout.Revision) error {
-	if err := records.CheckLimits(name, r); err != nil {
+	if err := rollout.CheckLimits(name, r); err != nil {
 		return Denial(err.Error())
 	}
 	return nil

@@ -23,19 +23,21 @@ import (
 	"github.com/corebox-os/corebox/pkg/app/store/keys"
 	"github.com/corebox-os/corebox/pkg/app/store/records"
 	"github.com/corebox-os/corebox/pkg/cluster/events"
+	"github.com/corebox-os/corebox/pkg/cluster/keyspace"
 	"github.com/corebox-os/corebox/pkg/model/errcode"
+	"github.com/corebox-os/corebox/pkg/model/layout"
 	"github.com/corebox-os/corebox/pkg/model/project"
 )
 
 // Serve handles a request for Path.
 func (who Deployer) Serve(w http.ResponseWriter, r *http.Request, log *logrus.Entry) {
 	request := new(pb.TxnRequest)
-	body, err := io.ReadAll(http.MaxBytesReader(w, r.Body, 2*int64(records.MaxDocument)))
+	body, err := io.ReadAll(http.MaxBytesReader(w, r.Body, 2*int64(rollout.MaxDocument)))
 	if err != nil || proto.Unmarshal(body, request) != nil {
 		http.Error(w, "expected a transaction", http.StatusBadRequest)
 		return
 	}
-	ctx, cancel := context.WithTimeout(r.Context(), keys.Timeout)
+	ctx, cancel := context.WithTimeout(r.Context(), keyspace.Timeout)
 	defer cancel()
 	reply, err := who.CarryOut(events.With(ctx, events.Event{Verb: eventVerb(r.URL.Query().Get(verbParameter))}), request)
 	if err == nil {
@@ -65,15 +67,15 @@ func eventVerb(claimed string) string {
 func (who Deployer) CarryOut(ctx context.Context, request *pb.TxnRequest) (*pb.TxnResponse, error) {
 	ctx = events.With(ctx, events.Event{Author: who.Name, Role: events.Deployer})
 	for _, c := range request.Compare {
-		if !who.owns(c.Key, c.RangeEnd) && !within(c.Key, c.RangeEnd, keys.Specs) {
+		if !who.owns(c.Key, c.RangeEnd) && !within(c.Key, c.RangeEnd, layout.Specs) {
 			return nil, NotAllowed(who.Groups)
 		}
 	}
-	isProbe := func(op *pb.RequestOp) bool { return string(op.GetRequestPut().GetKey()) == keys.Specs } // see group.Open
+	isProbe := func(op *pb.RequestOp) bool { return string(op.GetRequestPut().GetKey()) == layout.Specs } // see group.Open
 	request.Success = slices.DeleteFunc(request.Success, isProbe)
 	for i, op := range slices.Concat(request.Success, request.Failure) {
 		put := op.GetRequestPut()
-		group, isSpec := strings.CutPrefix(string(put.GetKey()), keys.Specs)
+		group, isSpec := strings.CutPrefix(string(put.GetKey()), layout.Specs)
 		isPlain := put.GetLease() == 0 && !put.GetIgnoreValue()
 		switch {
 		case !isPlain:
@@ -110,7 +112,7 @@ func (who Deployer) checkSpec(ctx context.Context, name string, put *pb.PutReque
 	var next rollout.Group
 	var state rollout.Rollout
 	var revision int64
-	reply, err := who.Store.Get(ctx, keys.Specs+name)
+	reply, err := who.Store.Get(ctx, layout.Specs+name)
 	if err != nil {
 		return nil, old, err
 	}
@@ -120,7 +122,7 @@ func (who Deployer) checkSpec(ctx context.Context, name string, put *pb.PutReque
 			return nil, old, err
 		}
 	}
-	if err := keys.GetJSON(ctx, who.Store, keys.Rollouts+name, &state); err != nil {
+	if err := keys.GetJSON(ctx, who.Store, layout.GroupRollouts+name, &state); err != nil {
 		return nil, old, err
 	}
 	err = json.Unmarshal(put.Value, &next)
@@ -129,13 +131,13 @@ func (who Deployer) checkSpec(ctx context.Context, name string, put *pb.PutReque
 	if err != nil || !bytes.Equal(known, put.Value) || addsUnknown {
 		return nil, old, Denial("the revision has fields that this replica does not know")
 	}
-	condition := &pb.Compare{Key: []byte(keys.Specs + name), Target: pb.Compare_MOD, TargetUnion: &pb.Compare_ModRevision{ModRevision: revision}}
+	condition := &pb.Compare{Key: []byte(layout.Specs + name), Target: pb.Compare_MOD, TargetUnion: &pb.Compare_ModRevision{ModRevision: revision}}
 	if err := who.CheckRevisions(name, old, next, state); err != nil {
 		return nil, old, err
 	}
 	if routes := next.Latest().Routes; len(routes) > 0 { // then no group at all may have changed
 		condition = &pb.Compare{
-			Key: []byte(keys.Specs), RangeEnd: []byte(clientv3.GetPrefixRangeEnd(keys.Specs)),
+			Key: []byte(layout.Specs), RangeEnd: []byte(clientv3.GetPrefixRangeEnd(layout.Specs)),
 			Target: pb.Compare_MOD, Result: pb.Compare_LESS, TargetUnion: &pb.Compare_ModRevision{ModRevision: reply.Header.Revision + 1},
 		}
 		return condition, old, who.checkRoutes(ctx, name, routes)
@@ -144,11 +146,11 @@ func (who Deployer) checkSpec(ctx context.Context, name string, put *pb.PutReque
 }
 
 func (who Deployer) checkRoutes(ctx context.Context, name string, routes []project.Route) error {
-	groups, err := readAll[rollout.Group](ctx, who.Store, keys.Specs)
+	groups, err := readAll[rollout.Group](ctx, who.Store, layout.Specs)
 	if err != nil {
 		return err
 	}
-	states, err := readAll[rollout.Rollout](ctx, who.Store, keys.Rollouts)
+	states, err := readAll[rollout.Rollout](ctx, who.Store, layout.GroupRollouts)
 	if err != nil {
 		return err
 	}

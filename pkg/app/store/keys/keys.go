@@ -12,22 +12,38 @@ import (
 	clientv3 "go.etcd.io/etcd/client/v3"
 
 	"github.com/corebox-os/corebox/pkg/app/rollout"
+	"github.com/corebox-os/corebox/pkg/cluster/keyspace"
 	"github.com/corebox-os/corebox/pkg/cluster/registry"
+	"github.com/corebox-os/corebox/pkg/cluster/secret"
+	"github.com/corebox-os/corebox/pkg/model/gitsource"
 	"github.com/corebox-os/corebox/pkg/model/layout"
+	"github.com/corebox-os/corebox/pkg/model/permit"
 	"github.com/corebox-os/corebox/pkg/model/project"
 )
 
-// The keys and prefixes.
+// The keys of the control plane.
 const (
-	Specs       = layout.Groups + "specs/"       // + NAME: rollout.Group
-	Rollouts    = layout.Rollouts + "groups/"    // + NAME: rollout.Rollout
-	Baselines   = layout.Rollouts + "baselines/" // + NAME: the problems that the nodes had before its rollout
-	Pauses      = layout.Rollouts + "pauses/"    // + NAME: rollout.Pause, which an operator writes
-	Coordinator = layout.Rollouts + "coordinator"
+	Specs       keyspace.Map[rollout.Group]    = layout.Specs
+	Rollouts    keyspace.Map[rollout.Rollout]  = layout.GroupRollouts
+	Baselines   keyspace.Map[Baseline]         = layout.Baselines
+	Pauses      keyspace.Map[rollout.Pause]    = layout.Pauses
+	Progress    keyspace.Map[rollout.Progress] = layout.Progress
+	Bars        keyspace.Map[project.Bars]     = layout.Bars
+	Permits     keyspace.Map[permit.Record]    = layout.NodePermits
+	Coordinator keyspace.Key[string]           = layout.Coordinator
+	FollowState keyspace.Key[gitsource.State]  = layout.FollowState
+	SecretIndex keyspace.Map[secret.Index]     = layout.SecretIndex
+	Rehearsal   keyspace.Key[RehearsalMark]    = layout.Recovery
 )
 
-// Timeout limits each request.
-const Timeout = 15 * time.Second
+// A RehearsalMark is the part of a savedcluster.Recovery that keeps the controllers from acting.
+type RehearsalMark struct {
+	IsRehearsal bool `json:"rehearsal"`
+}
+
+// A Baseline has the problems that each node had when a group's rollout first saw it. It is stored, so that
+// a coordinator which takes over does not excuse what the rollout has broken. It also outlasts a superseded revision.
+type Baseline map[string][]string
 
 // Document has the text of a config.
 func Document(group, digest string) string {
@@ -53,13 +69,13 @@ func Unchanged(key string, revision int64) clientv3.Cmp {
 
 // Commit runs a transaction.
 func Commit(ctx context.Context, store clientv3.KV, conditions []clientv3.Cmp, ops ...clientv3.Op) (*clientv3.TxnResponse, error) {
-	return commitWithin(ctx, Timeout, store, conditions, ops)
+	return commitWithin(ctx, keyspace.Timeout, store, conditions, ops)
 }
 
 // ReadLarge is Commit for reads whose values may each have a megabyte. It allows for a slow link.
 func ReadLarge(ctx context.Context, store clientv3.KV, ops ...clientv3.Op) (*clientv3.TxnResponse, error) {
 	const perValue = 2 * time.Second
-	return commitWithin(ctx, Timeout+time.Duration(len(ops)-1)*perValue, store, nil, ops)
+	return commitWithin(ctx, keyspace.Timeout+time.Duration(len(ops)-1)*perValue, store, nil, ops)
 }
 
 func commitWithin(ctx context.Context, limit time.Duration, store clientv3.KV, conditions []clientv3.Cmp, ops []clientv3.Op) (*clientv3.TxnResponse, error) {

@@ -9,12 +9,13 @@ import (
 	"github.com/corebox-os/corebox/pkg/app/backup/transfer"
 	"github.com/corebox-os/corebox/pkg/app/rollout"
 	"github.com/corebox-os/corebox/pkg/app/store/keys"
+	"github.com/corebox-os/corebox/pkg/model/layout"
 	"github.com/corebox-os/corebox/pkg/model/project"
 )
 
 // ReadGoal returns the revision in effect, and the group's claim at the same moment.
 func ReadGoal(ctx context.Context, store clientv3.KV, group string) (goal rollout.Revision, claim transfer.Claim, err error) {
-	reply, err := keys.Commit(ctx, store, nil, clientv3.OpGet(transfer.ClaimKey(group)), clientv3.OpGet(keys.Specs+group), clientv3.OpGet(keys.Rollouts+group))
+	reply, err := keys.Commit(ctx, store, nil, clientv3.OpGet(transfer.ClaimKey(group)), clientv3.OpGet(layout.Specs+group), clientv3.OpGet(layout.GroupRollouts+group))
 	if err != nil {
 		return goal, claim, err
 	}

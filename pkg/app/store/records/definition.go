@@ -8,13 +8,14 @@ import (
 	"github.com/corebox-os/corebox/pkg/app/backup/transfer"
 	"github.com/corebox-os/corebox/pkg/app/rollout"
 	"github.com/corebox-os/corebox/pkg/app/store/keys"
+	"github.com/corebox-os/corebox/pkg/model/layout"
 	"github.com/corebox-os/corebox/pkg/model/project"
 )
 
 // DefinitionOf returns what a snapshot records of the document that a node runs, without its services.
 func DefinitionOf(ctx context.Context, store clientv3.KV, group, document string) (d transfer.Definition, err error) {
 	var history rollout.Group
-	if err := keys.GetJSON(ctx, store, keys.Specs+group, &history); err != nil {
+	if err := keys.GetJSON(ctx, store, layout.Specs+group, &history); err != nil {
 		return d, err
 	}
 	for _, r := range history.Revisions {

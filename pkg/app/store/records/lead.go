@@ -7,6 +7,7 @@ import (
 	clientv3 "go.etcd.io/etcd/client/v3"
 
 	"github.com/corebox-os/corebox/pkg/app/store/keys"
+	"github.com/corebox-os/corebox/pkg/cluster/keyspace"
 	"github.com/corebox-os/corebox/pkg/cluster/mirror"
 )
 
@@ -24,7 +25,7 @@ func Lead(ctx context.Context, store *clientv3.Client, key, node string, ttl tim
 			return mirror.Await(ctx, store, reply.Header.Revision, key)
 		}
 	}
-	return WithLease(ctx, store, ttl, func(lease clientv3.LeaseID) error {
+	return keyspace.WithLease(ctx, store, ttl, func(lease clientv3.LeaseID) error {
 		// Writing the key again also fences this node's own earlier requests that are still under way.
 		reply, err := keys.Commit(ctx, store, []clientv3.Cmp{keys.Unchanged(key, seen)}, clientv3.OpPut(key, node, clientv3.WithLease(lease)))
 		if err != nil || !reply.Succeeded {

@@ -28,7 +28,7 @@ func Snapshot(ctx context.Context, store clientv3.KV, specs bool, options ...cli
 
 // SnapshotWith is Snapshot with specs, and with the keys below some more prefixes.
 func SnapshotWith(ctx context.Context, store clientv3.KV, more []string, options ...clientv3.OpOption) (clientv3.KV, error) {
-	return takeSnapshot(ctx, store, append([]string{keys.Specs, layout.Backups, layout.SecretIndex}, more...), options)
+	return takeSnapshot(ctx, store, append([]string{layout.Specs, layout.Backups, layout.SecretIndex}, more...), options)
 }
 
 func takeSnapshot(ctx context.Context, store clientv3.KV, more []string, options []clientv3.OpOption) (clientv3.KV, error) {

@@ -16,7 +16,7 @@ import (
 
 func TestASnapshotRespondsAsTheStoreDidAtItsMoment(t *testing.T) {
 	store, random := storetest.Start(t).Client(), rand.New(rand.NewPCG(need.Seed(t), 0))
-	prefixes := []string{layout.Runs, layout.Nodes, layout.Live, layout.Locks, keys.Specs, layout.SecretIndex}
+	prefixes := []string{layout.Runs, layout.Nodes, layout.Live, layout.Locks, layout.Specs, layout.SecretIndex}
 	names := []string{"", "a", "a/", "a/1", "a/2", "ab", "b"}
 	write := func() {
 		for n := range 30 {
@@ -45,7 +45,7 @@ func TestASnapshotRefusesWhatItHasNotRead(t *testing.T) {
 	snapshot, err := Snapshot(t.Context(), storetest.Start(t).Client(), false)
 	require.NoError(t, err)
 	for name, op := range map[string]clientv3.Op{
-		"specs":          clientv3.OpGet(keys.Specs + "shop"),
+		"specs":          clientv3.OpGet(layout.Specs + "shop"),
 		"a wider prefix": clientv3.OpGet(layout.Root, clientv3.WithPrefix()),
 		"another range":  clientv3.OpGet(layout.Nodes, clientv3.WithFromKey()),
 		"a limit":        clientv3.OpGet(layout.Nodes, clientv3.WithPrefix(), clientv3.WithLimit(2)),

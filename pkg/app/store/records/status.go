@@ -8,6 +8,7 @@ import (
 	clientv3 "go.etcd.io/etcd/client/v3"
 
 	"github.com/corebox-os/corebox/pkg/app/rollout"
+	"github.com/corebox-os/corebox/pkg/base/clock"
 	"github.com/corebox-os/corebox/pkg/cluster/mirror"
 )
 
@@ -55,24 +56,24 @@ func WaitWithCache(ctx context.Context, store *clientv3.Client, name string, rev
 	errSettled := errors.New("settled")
 	var status rollout.Status
 	var last *Cache
-	Retry(ctx, func() error {
+	clock.Retry(ctx, func() error {
 		m, err := Load(ctx, store, false)
 		if err != nil {
 			return err
 		}
 		last = m
-		return m.Follow(ctx, store, func() (bool, error) {
+		return mirror.Keep(clientv3.WithRequireLeader(ctx), store, m.Copy, func() error {
 			status = m.State().Status(name)
 			if status.Target.Number < revision {
-				return false, nil
+				return nil
 			} else if status.Target.Number == revision {
 				changed(status)
 				if !status.Settled() {
-					return false, nil
+					return nil
 				}
 			}
 			settled(errSettled)
-			return false, errSettled
+			return errSettled
 		})
 	}, func(err error) {
 		if !errors.Is(err, mirror.ErrBehind) { // usual among several endpoints

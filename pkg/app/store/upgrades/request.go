@@ -9,7 +9,6 @@ import (
 	"time"
 
 	"github.com/corebox-os/corebox/pkg/app/rollout"
-	"github.com/corebox-os/corebox/pkg/app/store/records"
 	"github.com/corebox-os/corebox/pkg/cluster/registry"
 	"github.com/corebox-os/corebox/pkg/disk/esp"
 	"github.com/corebox-os/corebox/pkg/model/project"
@@ -131,7 +130,7 @@ func (r Request) options(nodes []registry.Entry) (o project.Options, err error) 
 
 func checkStrategy(s rollout.Strategy) error {
 	s.Parallel = 1
-	return records.CheckLimits(Release, rollout.Revision{Strategy: s, Timeout: records.MaxTimeout})
+	return rollout.CheckLimits(Release, rollout.Revision{Strategy: s, Timeout: rollout.MaxTimeout})
 }
 
 func (s State) handOver(r Request, c Caller, strategy rollout.Strategy, now time.Time) (Order, error) {
@@ -174,7 +173,7 @@ func (r Request) check() error {
 	switch t := r.Terms; {
 	case t.Timeout < time.Second || t.Timeout > MaxTimeout:
 		return fmt.Errorf("--timeout takes 1s to %v", MaxTimeout)
-	case t.Commit != "" && !records.IsHex(t.Commit, 40) && !records.IsHex(t.Commit, 64):
+	case t.Commit != "" && !rollout.IsHex(t.Commit, 40) && !rollout.IsHex(t.Commit, 64):
 		return errors.New("--commit takes the whole hash of a commit")
 	case len(r.Images) == 0 || len(r.Images) > maxBundles || len(bundles) > maxBundles:
 		return fmt.Errorf("a release has 1 to %d images, and as many bundles at most", maxBundles)
@@ -184,12 +183,12 @@ func (r Request) check() error {
 		if err := cmp.Or(manifest.ValidVersion(image.Version), badPlatform); err != nil {
 			return err
 		}
-		if len(image.Root) > maxRoot || !records.IsHex(image.RootHash, 64) || len(image.Unknown) > 0 {
+		if len(image.Root) > maxRoot || !rollout.IsHex(image.RootHash, 64) || len(image.Unknown) > 0 {
 			return fmt.Errorf("the image for %s is malformed, or is described by a later release", image.Platform)
 		}
 	}
 	for _, b := range bundles {
-		if !records.IsHex(b.Digest, 64) || b.Size <= 0 {
+		if !rollout.IsHex(b.Digest, 64) || b.Size <= 0 {
 			return errors.New("a bundle needs its SHA-256 digest and its size")
 		}
 	}

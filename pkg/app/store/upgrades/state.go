@@ -12,7 +12,7 @@ import (
 	clientv3 "go.etcd.io/etcd/client/v3"
 
 	"github.com/corebox-os/corebox/pkg/app/rollout"
-	"github.com/corebox-os/corebox/pkg/app/store/records"
+	"github.com/corebox-os/corebox/pkg/cluster/keyspace"
 	"github.com/corebox-os/corebox/pkg/model/layout"
 )
 
@@ -99,34 +99,36 @@ func (s State) Clone() State {
 	return s
 }
 
+// The keys of a State.
+const (
+	OrdersKey  keyspace.Key[Orders]         = layout.UpgradeOrders
+	Courses    keyspace.Map[Course]         = layout.UpgradeCourses
+	Records    keyspace.Map[Record]         = layout.UpgradeRecords
+	DriverKey  keyspace.Key[string]         = layout.UpgradeDriver
+	PermitsKey keyspace.Key[layout.Permits] = layout.RebootPermits
+)
+
+// Bindings connects all fields but Revision to a copy of the store.
+func (s *State) Bindings() []keyspace.Binding {
+	return []keyspace.Binding{OrdersKey.Into(&s.Orders), Courses.Into(&s.Courses), Records.Into(&s.Records), DriverKey.Into(&s.Driver)}
+}
+
 // Put records a write, or with nil a deletion. A value that cannot be read counts as absent.
 func (s *State) Put(key string, value []byte, revision int64) {
-	records.Decode(s.Courses, layout.UpgradeCourses, key, value)
-	records.Decode(s.Records, layout.UpgradeRecords, key, value)
-	switch key {
-	case layout.UpgradeDriver:
-		s.Driver = string(value)
-	case layout.UpgradeOrders:
-		s.Orders, s.Revision = Orders{}, revision
-		if json.Unmarshal(value, &s.Orders) != nil {
-			s.Orders = Orders{}
-		}
-		if value == nil {
-			s.Revision = 0
-		}
+	keyspace.NewCopy(s.Bindings()...).Put(key, value, revision, len(value) == 0)
+	if key == layout.UpgradeOrders {
+		s.Revision = revision
 	}
 }
 
 // Read needs a quorum, unless an option says otherwise.
-func Read(ctx context.Context, store clientv3.KV, options ...clientv3.OpOption) (State, error) {
-	s := NewState()
-	reply, err := store.Get(ctx, layout.Upgrades, append([]clientv3.OpOption{clientv3.WithPrefix()}, options...)...)
-	if err != nil {
+func Read(ctx context.Context, store clientv3.KV, options ...keyspace.Option) (State, error) {
+	var s State
+	c := keyspace.NewCopy(s.Bindings()...)
+	if err := c.Load(ctx, store, options...); err != nil {
 		return s, fmt.Errorf("cannot read the upgrades: %w", err)
 	}
-	for _, kv := range reply.Kvs {
-		s.Put(string(kv.Key), kv.Value, kv.ModRevision)
-	}
+	s.Revision = c.Revision(layout.UpgradeOrders)
 	return s, nil
 }
 

@@ -9,6 +9,7 @@ import (
 
 	"github.com/corebox-os/corebox/pkg/app/store/keys"
 	"github.com/corebox-os/corebox/pkg/cluster/events"
+	"github.com/corebox-os/corebox/pkg/cluster/keyspace"
 	"github.com/corebox-os/corebox/pkg/cluster/registry"
 	"github.com/corebox-os/corebox/pkg/model/errcode"
 	"github.com/corebox-os/corebox/pkg/model/layout"
@@ -17,7 +18,7 @@ import (
 // Submit stores the orders after a request. The store has the role operator. accept may refuse the result.
 // A failure of the store has the code errcode.NoStore.
 func Submit(ctx context.Context, store clientv3.KV, r Request, c Caller, accept func(Orders) error) (Orders, error) {
-	ctx, cancel := context.WithTimeout(ctx, keys.Timeout)
+	ctx, cancel := context.WithTimeout(ctx, keyspace.Timeout)
 	defer cancel()
 	for {
 		state, err := Read(ctx, store)

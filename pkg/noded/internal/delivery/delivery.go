@@ -19,6 +19,7 @@ import (
 	clientv3 "go.etcd.io/etcd/client/v3"
 
 	"github.com/corebox-os/corebox/pkg/base/clock"
+	"github.com/corebox-os/corebox/pkg/cluster/keyspace"
 	"github.com/corebox-os/corebox/pkg/cluster/local"
 	"github.com/corebox-os/corebox/pkg/cluster/mirror"
 	"github.com/corebox-os/corebox/pkg/cluster/secret"
@@ -85,9 +86,9 @@ func (f *Follower) Run(ctx context.Context) {
 
 // await returns when the view may have changed, or ctx ends.
 func (f *Follower) await(ctx context.Context, v view) {
-	ranges := []mirror.Range{mirror.Prefix(layout.SecretIndex), {Key: layout.Nodes + f.Node}}
+	ranges := []keyspace.Range{keyspace.Prefix(layout.SecretIndex), {Key: layout.Nodes + f.Node}}
 	for name := range f.waiting {
-		ranges = append(ranges, mirror.Range{Key: turnsPrefix + name})
+		ranges = append(ranges, keyspace.Range{Key: turnsPrefix + name})
 	}
 	err := mirror.Watch(ctx, f.Store, ranges, v.revision, func([]*mvccpb.Event) bool { return false })
 	if err != nil {

@@ -6,7 +6,7 @@ import (
 	"slices"
 
 	"github.com/corebox-os/corebox/pkg/app/client/nodeapi"
-	"github.com/corebox-os/corebox/pkg/app/store/records"
+	"github.com/corebox-os/corebox/pkg/app/rollout"
 	"github.com/corebox-os/corebox/pkg/login/sshconfig/revocation"
 	"github.com/corebox-os/corebox/pkg/node/plan"
 	"github.com/corebox-os/corebox/pkg/node/provision"
@@ -19,7 +19,7 @@ func documentOf(group string, text []byte) provision.GroupDocument {
 	if len(text) == 0 {
 		return provision.GroupDocument{Group: group}
 	}
-	return provision.GroupDocument{Group: group, Text: text, Digest: records.Digest(text)}
+	return provision.GroupDocument{Group: group, Text: text, Digest: rollout.Digest(text)}
 }
 
 func preview(ctx context.Context, g nodeapi.GroupWith[[]byte]) (plan.Preview, error) {

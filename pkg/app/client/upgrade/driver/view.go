@@ -13,10 +13,10 @@ import (
 	clientv3 "go.etcd.io/etcd/client/v3"
 
 	"github.com/corebox-os/corebox/pkg/app/rollout"
-	"github.com/corebox-os/corebox/pkg/app/store/keys"
 	"github.com/corebox-os/corebox/pkg/app/store/upgrades"
 	"github.com/corebox-os/corebox/pkg/base/clock"
 	"github.com/corebox-os/corebox/pkg/cluster/authority"
+	"github.com/corebox-os/corebox/pkg/cluster/keyspace"
 	"github.com/corebox-os/corebox/pkg/cluster/mirror"
 	"github.com/corebox-os/corebox/pkg/cluster/registry"
 	"github.com/corebox-os/corebox/pkg/model/layout"
@@ -59,14 +59,14 @@ func Follow(ctx context.Context, store *clientv3.Client, tasks *sync.WaitGroup, 
 	members := make(chan struct{}, 1)
 	f := follower{m, store, tasks}
 	loads := []<-chan struct{}{
-		follow(ctx, f, mirror.Range{Key: layout.Trust}, &m.trust, nil),
-		follow(ctx, f, mirror.Prefix(layout.Nodes), &m.nodes, members),
-		follow(ctx, f, mirror.Prefix(layout.Live), &m.live, members),
-		follow(ctx, f, mirror.Prefix(keys.Rollouts), &m.groups, nil),
-		follow(ctx, f, mirror.Prefix(layout.Services), &m.services, nil),
+		follow(ctx, f, keyspace.Range{Key: layout.Trust}, &m.trust, nil),
+		follow(ctx, f, keyspace.Prefix(layout.Nodes), &m.nodes, members),
+		follow(ctx, f, keyspace.Prefix(layout.Live), &m.live, members),
+		follow(ctx, f, keyspace.Prefix(layout.GroupRollouts), &m.groups, nil),
+		follow(ctx, f, keyspace.Prefix(layout.Services), &m.services, nil),
 	}
 	if withOrders {
-		loads = append(loads, follow(ctx, f, mirror.Range{Key: layout.UpgradeOrders}, &m.orders, nil))
+		loads = append(loads, follow(ctx, f, keyspace.Range{Key: layout.UpgradeOrders}, &m.orders, nil))
 	}
 	for _, loaded := range loads {
 		select {
@@ -95,7 +95,7 @@ type follower struct {
 }
 
 // follow keeps a map up to date, by the rest of each key. A value that cannot be read counts as absent.
-func follow[T any](ctx context.Context, f follower, r mirror.Range, into *map[string]stored[T], also chan struct{}) (loaded <-chan struct{}) {
+func follow[T any](ctx context.Context, f follower, r keyspace.Range, into *map[string]stored[T], also chan struct{}) (loaded <-chan struct{}) {
 	put := func(values map[string]stored[T], kv *mvccpb.KeyValue) {
 		name, entry := strings.TrimPrefix(string(kv.Key), r.Key), stored[T]{revision: kv.ModRevision}
 		delete(values, name)

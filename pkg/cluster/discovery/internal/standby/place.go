@@ -11,6 +11,7 @@ import (
 	clientv3 "go.etcd.io/etcd/client/v3"
 
 	"github.com/corebox-os/corebox/pkg/cluster/discovery/internal/lockqueue"
+	"github.com/corebox-os/corebox/pkg/cluster/keyspace"
 	"github.com/corebox-os/corebox/pkg/cluster/mirror"
 )
 
@@ -83,7 +84,7 @@ func (p *queueKey) leave(ctx context.Context) error {
 
 // watch pokes wake at each change of the queue, until ctx ends. It only saves time.
 func (p *queueKey) watch(ctx context.Context, wake chan<- struct{}) {
-	mirror.Follow(ctx, p.store, mirror.Prefix(p.prefix), mirror.Follower{
+	mirror.Follow(ctx, p.store, keyspace.Prefix(p.prefix), mirror.Follower{
 		Load:   func() (func(*mvccpb.KeyValue), func()) { return func(*mvccpb.KeyValue) {}, func() { poke(wake) } },
 		Change: func([]*mvccpb.Event) { poke(wake) },
 		Failed: func(error) {}, // the rounds report it

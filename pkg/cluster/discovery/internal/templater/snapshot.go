@@ -12,6 +12,7 @@ import (
 	clientv3 "go.etcd.io/etcd/client/v3"
 
 	"github.com/corebox-os/corebox/pkg/base/clock"
+	"github.com/corebox-os/corebox/pkg/cluster/keyspace"
 	"github.com/corebox-os/corebox/pkg/cluster/mirror"
 	"github.com/corebox-os/corebox/pkg/cluster/registry"
 	"github.com/corebox-os/corebox/pkg/model/layout"
@@ -31,21 +32,21 @@ type Snapshot struct {
 	ctx      context.Context
 	client   *clientv3.Client
 	revision int64
-	read     map[mirror.Range][]render.Pair
+	read     map[keyspace.Range][]render.Pair
 	size     int
 	failed   bool // the store did not answer
 }
 
 // NewSnapshot returns a snapshot whose first read chooses the revision.
 func NewSnapshot(ctx context.Context, client *clientv3.Client) *Snapshot {
-	return &Snapshot{ctx: ctx, client: client, read: map[mirror.Range][]render.Pair{}}
+	return &Snapshot{ctx: ctx, client: client, read: map[keyspace.Range][]render.Pair{}}
 }
 
 // Keys implements render.Source.
 func (s *Snapshot) Keys(key string, prefix bool) ([]render.Pair, error) {
-	r := mirror.Range{Key: key}
+	r := keyspace.Range{Key: key}
 	if prefix {
-		r = mirror.Prefix(key)
+		r = keyspace.Prefix(key)
 	}
 	pairs, found := s.read[r]
 	if found {

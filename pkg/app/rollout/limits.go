@@ -1,4 +1,4 @@
-package records
+package rollout
 
 import (
 	"crypto/sha256"
@@ -7,7 +7,6 @@ import (
 	"strings"
 	"time"
 
-	"github.com/corebox-os/corebox/pkg/app/rollout"
 	"github.com/corebox-os/corebox/pkg/cluster/registry"
 )
 
@@ -31,7 +30,7 @@ func IsHex(text string, length int) bool {
 }
 
 // CheckLimits refuses a revision whose name or rollout settings are out of bounds.
-func CheckLimits(name string, r rollout.Revision) error {
+func CheckLimits(name string, r Revision) error {
 	switch s := r.Strategy; {
 	case s.Parallel < 1 || s.Parallel > MaxParallel:
 		return fmt.Errorf("--parallel takes 1 to %d", MaxParallel)
@@ -48,6 +47,3 @@ func CheckLimits(name string, r rollout.Revision) error {
 	}
 	return registry.CheckName(name)
 }
-
-// HelperVerb is the hidden verb of nodectl that runs follower.Serve.
-const HelperVerb = "group-trial"
