@@ -161,7 +161,7 @@ func TestImportDirection(t *testing.T) {
 func TestRulesCanFail(t *testing.T) {
 	for dir, imported := range map[string]string{
 		"pkg/base/size": "pkg/kv/server", "pkg/box/engine": "pkg/kv/remote", "pkg/update/gate": "pkg/node/provision", "pkg/tools/sed": "applets/text/sed",
-		"pkg/node/plan": "pkg/cluster/join", "pkg/cluster/discovery": "pkg/app/rollout", "pkg/app/client/apps": "pkg/noded/agent",
+		"pkg/node/plan": "pkg/cluster/join", "pkg/cluster/discovery": "pkg/control/rollout", "pkg/app/client/apps": "pkg/noded/agent",
 		"pkg/model/service": "pkg/cluster/service", "pkg/login/sshd": "pkg/boot", "pkg/noded/agent": "pkg/testbed/need",
 		"pkg/app/store/records":       "pkg/app/client/catalog",
 		"pkg/app/client/facts":        "pkg/app/replica/autoupdate",

@@ -4,7 +4,7 @@ import (
 	"slices"
 
 	"github.com/corebox-os/corebox/pkg/app/client/apps"
-	"github.com/corebox-os/corebox/pkg/app/rollout"
+	"github.com/corebox-os/corebox/pkg/control/rollout"
 )
 
 // drifted is what a status calls a node that has the revision in effect, and differs from it.

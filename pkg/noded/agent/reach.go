@@ -12,10 +12,10 @@ import (
 	"time"
 
 	"github.com/corebox-os/corebox/pkg/app/node/follower"
-	"github.com/corebox-os/corebox/pkg/app/rollout"
 	"github.com/corebox-os/corebox/pkg/base/clock"
 	"github.com/corebox-os/corebox/pkg/base/jsonfile"
 	"github.com/corebox-os/corebox/pkg/cluster/reach"
+	"github.com/corebox-os/corebox/pkg/control/rollout"
 )
 
 // baselineFile outlasts a config that restarts noded, which would otherwise take the changed

@@ -6,9 +6,9 @@ import (
 	"maps"
 	"strings"
 
-	"github.com/corebox-os/corebox/pkg/app/rollout"
-	"github.com/corebox-os/corebox/pkg/app/store/keys"
 	"github.com/corebox-os/corebox/pkg/app/store/records"
+	"github.com/corebox-os/corebox/pkg/control/keys"
+	"github.com/corebox-os/corebox/pkg/control/rollout"
 )
 
 // This file saves round trips. It reads together what a command is going to need, and passes on what cannot go stale.

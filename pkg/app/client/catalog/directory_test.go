@@ -8,7 +8,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/corebox-os/corebox/pkg/app/store/keys"
+	"github.com/corebox-os/corebox/pkg/control/keys"
 )
 
 func TestWhichGroupsADirectoryDeletes(t *testing.T) {

@@ -8,8 +8,8 @@ import (
 
 	clientv3 "go.etcd.io/etcd/client/v3"
 
-	"github.com/corebox-os/corebox/pkg/app/store/keys"
 	"github.com/corebox-os/corebox/pkg/cluster/local"
+	"github.com/corebox-os/corebox/pkg/control/keys"
 )
 
 // A Writer has all of this package's ways to change the cluster: Set, SetBackups, WithClaim and EndClaim. A Catalog has none.

@@ -12,7 +12,7 @@ import (
 	"time"
 
 	"github.com/corebox-os/corebox/pkg/app/oldsite"
-	"github.com/corebox-os/corebox/pkg/app/rollout"
+	"github.com/corebox-os/corebox/pkg/control/rollout"
 	"github.com/corebox-os/corebox/pkg/model/advice"
 	"github.com/corebox-os/corebox/pkg/model/project"
 )

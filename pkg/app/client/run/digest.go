@@ -3,7 +3,7 @@ package run
 import (
 	"slices"
 
-	"github.com/corebox-os/corebox/pkg/app/rollout"
+	"github.com/corebox-os/corebox/pkg/control/rollout"
 )
 
 const (

@@ -11,8 +11,8 @@ import (
 	"time"
 
 	"github.com/corebox-os/corebox/pkg/app/client/upgrade/driver"
-	"github.com/corebox-os/corebox/pkg/app/rollout"
-	"github.com/corebox-os/corebox/pkg/app/store/upgrades"
+	"github.com/corebox-os/corebox/pkg/control/rollout"
+	"github.com/corebox-os/corebox/pkg/control/upgrades"
 	"github.com/corebox-os/corebox/pkg/model/errcode"
 )
 

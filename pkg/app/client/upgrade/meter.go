@@ -5,8 +5,8 @@ import (
 	"io"
 	"sync"
 
-	"github.com/corebox-os/corebox/pkg/app/store/upgrades"
 	"github.com/corebox-os/corebox/pkg/base/progress"
+	"github.com/corebox-os/corebox/pkg/control/upgrades"
 )
 
 // A meter shows how many bytes were written to it.

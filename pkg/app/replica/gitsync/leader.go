@@ -11,8 +11,8 @@ import (
 	"time"
 
 	"github.com/corebox-os/corebox/pkg/app/git/remote"
-	"github.com/corebox-os/corebox/pkg/app/store/following"
 	"github.com/corebox-os/corebox/pkg/app/store/records"
+	"github.com/corebox-os/corebox/pkg/control/following"
 	"github.com/corebox-os/corebox/pkg/model/gitsource"
 )
 

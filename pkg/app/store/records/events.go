@@ -4,8 +4,8 @@ import (
 	"context"
 	"fmt"
 
-	"github.com/corebox-os/corebox/pkg/app/rollout"
 	"github.com/corebox-os/corebox/pkg/cluster/events"
+	"github.com/corebox-os/corebox/pkg/control/rollout"
 )
 
 // WithRevision describes the write that adds a revision to a group. The revision's note is left out: not every role may read it.

@@ -12,8 +12,8 @@ import (
 	"time"
 
 	"github.com/corebox-os/corebox/pkg/app/client/catalog"
-	"github.com/corebox-os/corebox/pkg/app/rollout"
 	"github.com/corebox-os/corebox/pkg/cluster/registry"
+	"github.com/corebox-os/corebox/pkg/control/rollout"
 	"github.com/corebox-os/corebox/pkg/kubernetes/internal/download"
 	"github.com/corebox-os/corebox/pkg/kubernetes/internal/manifest"
 	"github.com/corebox-os/corebox/pkg/kubernetes/internal/plan"

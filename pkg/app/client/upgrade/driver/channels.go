@@ -4,7 +4,7 @@ import (
 	"maps"
 	"slices"
 
-	"github.com/corebox-os/corebox/pkg/app/store/upgrades"
+	"github.com/corebox-os/corebox/pkg/control/upgrades"
 	"github.com/corebox-os/corebox/pkg/disk/esp"
 )
 

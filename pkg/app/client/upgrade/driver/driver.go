@@ -13,8 +13,8 @@ import (
 	"time"
 
 	"github.com/corebox-os/corebox/pkg/app/client/nodeapi"
-	"github.com/corebox-os/corebox/pkg/app/store/upgrades"
 	"github.com/corebox-os/corebox/pkg/cluster/registry"
+	"github.com/corebox-os/corebox/pkg/control/upgrades"
 )
 
 // looksAtOnce limits the looks at nodes that have no turn. Each starts the node's updater.

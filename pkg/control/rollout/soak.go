@@ -7,7 +7,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/corebox-os/corebox/pkg/app/store/stage"
+	"github.com/corebox-os/corebox/pkg/control/stage"
 )
 
 // maxUnreported is how long a soak goes on for a canary that does not report its last checks, because its release is too old or

@@ -6,7 +6,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/corebox-os/corebox/pkg/app/store/stage"
+	"github.com/corebox-os/corebox/pkg/control/stage"
 )
 
 func TestTheStatusHasTheTimeThatIsLeftOfASoak(t *testing.T) {

@@ -6,8 +6,8 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/corebox-os/corebox/pkg/app/rollout"
 	"github.com/corebox-os/corebox/pkg/cluster/events"
+	"github.com/corebox-os/corebox/pkg/control/rollout"
 )
 
 // This file words the events of upgrades. Each node adds one of its own when it gets a release.
