@@ -10,7 +10,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/corebox-os/corebox/pkg/app/git/remote"
+	"github.com/corebox-os/corebox/pkg/git/remote"
 	"github.com/corebox-os/corebox/pkg/testbed/gittest"
 )
 
