@@ -164,7 +164,7 @@ func TestRulesCanFail(t *testing.T) {
 		"pkg/node/plan": "pkg/cluster/join", "pkg/cluster/discovery": "pkg/control/rollout", "pkg/app/client/apps": "pkg/noded/agent",
 		"pkg/model/service": "pkg/cluster/service", "pkg/login/sshd": "pkg/boot", "pkg/noded/agent": "pkg/testbed/need",
 		"pkg/app/store/records":       "pkg/app/client/catalog",
-		"pkg/app/client/facts":        "pkg/app/replica/autoupdate",
+		"pkg/app/client/facts":        "pkg/fleet/autoupdate",
 		"pkg/app/node/follower":       "pkg/app/replica/blobserver",
 		"pkg/app/reconcile/decide":    "pkg/app/backup/save",
 		"pkg/noded/notify":            "pkg/app/reconcile/state",

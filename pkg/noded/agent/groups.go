@@ -10,12 +10,12 @@ import (
 	"github.com/corebox-os/corebox/pkg/app/client/appstatus"
 	"github.com/corebox-os/corebox/pkg/app/client/nodeapi"
 	"github.com/corebox-os/corebox/pkg/app/node/follower"
-	"github.com/corebox-os/corebox/pkg/app/replica/autoupdate"
 	"github.com/corebox-os/corebox/pkg/app/replica/blobserver"
-	"github.com/corebox-os/corebox/pkg/app/replica/coordinator"
-	"github.com/corebox-os/corebox/pkg/app/replica/gitsync"
-	"github.com/corebox-os/corebox/pkg/app/replica/upgrader"
 	"github.com/corebox-os/corebox/pkg/cluster/local"
+	"github.com/corebox-os/corebox/pkg/fleet/autoupdate"
+	"github.com/corebox-os/corebox/pkg/fleet/coordinator"
+	"github.com/corebox-os/corebox/pkg/fleet/gitsync"
+	"github.com/corebox-os/corebox/pkg/fleet/upgrader"
 )
 
 // runGroups applies the configs of the node's groups.

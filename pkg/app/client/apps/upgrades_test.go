@@ -11,9 +11,9 @@ import (
 	"github.com/corebox-os/corebox/pkg/app/client/appstatus"
 	"github.com/corebox-os/corebox/pkg/app/client/catalog"
 	"github.com/corebox-os/corebox/pkg/app/client/plan"
-	"github.com/corebox-os/corebox/pkg/app/replica/autoupdate"
 	"github.com/corebox-os/corebox/pkg/cluster/storetest"
 	"github.com/corebox-os/corebox/pkg/control/keys"
+	"github.com/corebox-os/corebox/pkg/fleet/autoupdate"
 	"github.com/corebox-os/corebox/pkg/model/layout"
 	"github.com/corebox-os/corebox/pkg/testbed/need"
 )

@@ -14,12 +14,12 @@ import (
 	clientv3 "go.etcd.io/etcd/client/v3"
 
 	"github.com/corebox-os/corebox/pkg/app/node/follower"
-	"github.com/corebox-os/corebox/pkg/app/replica/coordinator"
 	"github.com/corebox-os/corebox/pkg/app/store/records"
 	"github.com/corebox-os/corebox/pkg/cluster/mirror"
 	"github.com/corebox-os/corebox/pkg/cluster/storetest"
 	"github.com/corebox-os/corebox/pkg/control/keys"
 	"github.com/corebox-os/corebox/pkg/control/rollout"
+	"github.com/corebox-os/corebox/pkg/fleet/coordinator"
 	"github.com/corebox-os/corebox/pkg/model/layout"
 )
 

@@ -12,10 +12,10 @@ import (
 	"time"
 
 	"github.com/corebox-os/corebox/pkg/app/client/overview"
-	"github.com/corebox-os/corebox/pkg/app/client/upgrade/driver"
 	"github.com/corebox-os/corebox/pkg/base/progress"
 	"github.com/corebox-os/corebox/pkg/cluster/registry"
 	"github.com/corebox-os/corebox/pkg/control/upgrades"
+	"github.com/corebox-os/corebox/pkg/fleet/driver"
 	"github.com/corebox-os/corebox/pkg/node/slotdir"
 )
 

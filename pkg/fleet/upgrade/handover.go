@@ -9,10 +9,10 @@ import (
 	"time"
 
 	"github.com/corebox-os/corebox/pkg/app/client/nodeapi"
-	"github.com/corebox-os/corebox/pkg/app/client/upgrade/driver"
 	"github.com/corebox-os/corebox/pkg/base/size"
 	"github.com/corebox-os/corebox/pkg/cluster/registry"
 	"github.com/corebox-os/corebox/pkg/control/upgrades"
+	"github.com/corebox-os/corebox/pkg/fleet/driver"
 	"github.com/corebox-os/corebox/pkg/model/errcode"
 )
 

@@ -7,10 +7,10 @@ import (
 	"slices"
 	"time"
 
-	"github.com/corebox-os/corebox/pkg/app/client/upgrade/driver"
 	"github.com/corebox-os/corebox/pkg/control/rollout"
 	"github.com/corebox-os/corebox/pkg/control/upgrades"
 	"github.com/corebox-os/corebox/pkg/disk/esp"
+	"github.com/corebox-os/corebox/pkg/fleet/driver"
 )
 
 // This file has the forms of the command that need no release.

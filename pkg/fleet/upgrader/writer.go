@@ -12,10 +12,10 @@ import (
 	"github.com/sirupsen/logrus"
 	clientv3 "go.etcd.io/etcd/client/v3"
 
-	"github.com/corebox-os/corebox/pkg/app/client/upgrade/driver"
 	"github.com/corebox-os/corebox/pkg/cluster/events"
 	"github.com/corebox-os/corebox/pkg/control/keys"
 	"github.com/corebox-os/corebox/pkg/control/upgrades"
+	"github.com/corebox-os/corebox/pkg/fleet/driver"
 	"github.com/corebox-os/corebox/pkg/model/layout"
 )
 

@@ -10,9 +10,9 @@ import (
 	"sync"
 	"time"
 
-	"github.com/corebox-os/corebox/pkg/app/client/upgrade/driver"
 	"github.com/corebox-os/corebox/pkg/control/rollout"
 	"github.com/corebox-os/corebox/pkg/control/upgrades"
+	"github.com/corebox-os/corebox/pkg/fleet/driver"
 	"github.com/corebox-os/corebox/pkg/model/errcode"
 )
 

@@ -16,11 +16,11 @@ import (
 	"time"
 
 	"github.com/corebox-os/corebox/pkg/app/client/nodeapi"
-	"github.com/corebox-os/corebox/pkg/app/client/upgrade/driver"
 	"github.com/corebox-os/corebox/pkg/base/openssh"
 	"github.com/corebox-os/corebox/pkg/cluster/registry"
 	"github.com/corebox-os/corebox/pkg/control/upgrades"
 	"github.com/corebox-os/corebox/pkg/disk/kargs"
+	"github.com/corebox-os/corebox/pkg/fleet/driver"
 	"github.com/corebox-os/corebox/pkg/model/errcode"
 	"github.com/corebox-os/corebox/pkg/model/layout"
 	"github.com/corebox-os/corebox/pkg/update/config"

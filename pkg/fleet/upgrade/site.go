@@ -12,11 +12,11 @@ import (
 	clientv3 "go.etcd.io/etcd/client/v3"
 
 	"github.com/corebox-os/corebox/pkg/app/client/nodeapi"
-	"github.com/corebox-os/corebox/pkg/app/client/upgrade/driver"
 	"github.com/corebox-os/corebox/pkg/cluster/keyspace"
 	"github.com/corebox-os/corebox/pkg/cluster/mirror"
 	"github.com/corebox-os/corebox/pkg/cluster/registry"
 	"github.com/corebox-os/corebox/pkg/control/upgrades"
+	"github.com/corebox-os/corebox/pkg/fleet/driver"
 	"github.com/corebox-os/corebox/pkg/model/layout"
 )
 
