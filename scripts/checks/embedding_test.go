@@ -12,7 +12,7 @@ func TestNoStructWithJSONKeysEmbedsATypeOfTheCodec(t *testing.T) {
 	structs := regexp.MustCompile(`(?s)\w+ struct \{\n.*?\n\t*\}`)
 	embedded := regexp.MustCompile(`\n\t+\*?((project\.)?(Route|Manifest|Service|Consent|OutlineReply)|(rollout\.)?(Revision|Turn)|state\.Record|catalog\.(Draft|PastRevision))( +//.*)?\n`)
 	for _, name := range files(t, ".go") {
-		if !within(name, "pkg/app", "pkg/model", "pkg/noded", "pkg/update", "applets/node", "applets/containers", "applets/internal") {
+		if !within(name, "pkg/app", "pkg/control", "pkg/fleet", "pkg/model", "pkg/noded", "pkg/update", "applets/node", "applets/containers", "applets/internal") {
 			continue
 		}
 		for _, declaration := range structs.FindAllString(read(t, name), -1) {

@@ -13,8 +13,9 @@ import (
 // order has the directories of pkg. Each imports only those on the lines below its own.
 const order = `testbed
 noded
-kubernetes vm
+kubernetes vm fleet
 app
+control git
 cluster
 node
 update
@@ -64,7 +65,7 @@ func rules() []rule {
 			reason: "pkg is a library; applets and scripts are its callers"},
 		{from: []string{"applets"}, to: []string{"scripts"},
 			reason: "scripts build and test the binary and are no part of it"},
-		{from: inPkg("noded kubernetes vm app cluster node update boot kv box login tools model disk"),
+		{from: inPkg("noded kubernetes vm fleet app control git cluster node update boot kv box login tools model disk"),
 			to:     []string{"github.com/urfave/cli/v2", "github.com/pborman/getopt/v2"},
 			reason: "applets parse options; packages take values, readers and writers"},
 		{from: inPkg("login"), to: inPkg("disk"),
@@ -115,11 +116,11 @@ func rules() []rule {
 			reason: "the workstation reaches nodes and the coordinator only through the store and package nodeapi"},
 		{from: inPkg("app/node"), to: below("app", "client replica"),
 			reason: "a node shares only the packages in store with the other sides"},
-		{from: inPkg("app/replica"), to: inPkg("app/node"),
+		{from: inPkg("app/replica fleet"), to: inPkg("app/node"),
 			reason: "a replica reaches the nodes only through the store"},
-		{from: below("app/replica", "coordinator blobserver"), to: inPkg("app/client"),
+		{from: inPkg("app/replica fleet/coordinator"), to: inPkg("app/client"),
 			reason: "on a replica, only automatic updates, upgrades and commits act as clients"},
-		{from: []string{"pkg", "applets"}, exempt: inPkg("app/helper app/git/checkout"), to: append(inPkg("app/git/checkout"), "github.com/go-git"),
+		{from: []string{"pkg", "applets"}, exempt: inPkg("app/helper git/checkout"), to: append(inPkg("git/checkout"), "github.com/go-git"),
 			reason: "only the helper process initialises go-git (docs/adr/0252-go-git-reads-packs.md)"},
 		{from: inPkg("boot"), to: inPkg("model"),
 			reason: "init is in the initramfs, which stays small (docs/adr/0006-small-init.md)"},
@@ -247,7 +248,7 @@ func TestTheOrderHasEveryDirectory(t *testing.T) {
 func TestNoPackageOfApplicationsSharesItsName(t *testing.T) {
 	named := map[string]string{}
 	for _, dir := range packages(t) {
-		if !within(dir, "app", "cluster", "noded") {
+		if !within(dir, "app", "control", "fleet", "git", "cluster", "noded") {
 			continue
 		}
 		other, isTaken := named[path.Base(dir)]
