@@ -219,7 +219,8 @@ type UpgradeFacts struct {
 
 // An UpdaterCommand has one of the verbs check, cancel and rollback of control.Command.
 type UpdaterCommand struct {
-	Verb string `param:"verb"`
+	Verb  string `param:"verb"`
+	Force bool   `param:"force"` // for rollback; see UpgradeOrder
 }
 
 // A BundleUpload is a file of a release that a workstation is about to hand over.
@@ -234,4 +235,8 @@ type UpgradeOrder struct {
 	Root  []byte `json:"root"` // the TUF root that verifies this bundle, and no other
 	Now   bool   `json:"now,omitempty"`
 	Retry bool   `json:"retry,omitempty"`
+	// IsRepair says that an operator has named only this node, so its reboot may take the last working instance of a service.
+	IsRepair bool `json:"repair,omitempty"`
+	// Force is an operator's override of the permit, as for `updatectl reboot --force`.
+	Force bool `json:"force,omitempty"`
 }
