@@ -6,8 +6,8 @@ import "errors"
 //
 // What exists only for that release is in the files named previous.go, or has "version.Previous" in its comment.
 // The next release deletes all of that, and changes this file.
-const Previous = "0.9.0"
+const Previous = "0.10.0"
 
 // ErrTooOld is about a node whose release is older than Previous.
 var ErrTooOld = errors.New("it runs a release of corebox before " + Previous + ", and must go by way of " + Previous + ": " +
-	"in your clone, run 'git checkout 92445a67', follow its docs/upgrading.md, and then return to your branch")
+	"in your clone, run 'git checkout 62a6b2e7', follow its docs/migrating/from-earlier-releases.md, and then return to your branch")

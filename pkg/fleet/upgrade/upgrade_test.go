@@ -147,7 +147,7 @@ func TestEachPlatformGetsItsImage(t *testing.T) {
 func TestWhatChangesNothing(t *testing.T) {
 	o := with2(t)
 	for want, change := range map[string]func(*node){
-		"by way of 0.9.0":                  func(n *node) { n.facts.TakesDeltas = n.Name != "b" },
+		"by way of 0.10.0":                 func(n *node) { n.facts.TakesDeltas = n.Name != "b" },
 		"it runs 3, which is newer than 2": func(n *node) { n.facts.Status.Running.Version = "3" },
 		"another build":                    func(n *node) { n.facts.Status.Running.Version, n.facts.CommandLine = "2", "roothash=other" },
 		"needs an image for arm64/metal":   func(n *node) { n.facts.Status.Platform = "arm64/metal" },

@@ -83,9 +83,7 @@ func (c Cause) Received(text string) error {
 	if text == "" {
 		return nil
 	}
-	if c.Code == "" {
-		c = ofPreviousRelease(text)
-	}
+	c.Code = cmp.Or(c.Code, Other)
 	return marked{errors.New(text), c}
 }
 

@@ -27,6 +27,10 @@ func TestNoErrorHasNoCode(t *testing.T) {
 	require.Empty(t, Of(nil))
 }
 
+func TestATextWithoutACodeIsOther(t *testing.T) {
+	require.Equal(t, Cause{Code: Other}, CauseOf(Cause{}.Received("service db is unhealthy")))
+}
+
 func TestTheWordsOfThisReleaseDecideNothing(t *testing.T) {
 	err := errors.New("service db has printed: cannot get the image")
 	require.Equal(t, Cause{Code: Other}, CauseOf(CauseOf(err).Received(err.Error())))

@@ -4,7 +4,7 @@ package project
 // versions, because owners number their own builds.
 const (
 	// BaseAbility is the level of version.Previous. This release works with no node below it.
-	BaseAbility = 8
-	// OwnAbility is the level of this release.
-	OwnAbility = 9
+	BaseAbility = 9
+	// OwnAbility is the level of this release. The coordinator of a node with it responds to requests for permits.
+	OwnAbility = 10
 )

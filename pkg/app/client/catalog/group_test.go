@@ -53,7 +53,7 @@ func newFleet(t *testing.T, nodes int) *fleet {
 	for i := range nodes {
 		name := fmt.Sprintf("n%02d", i)
 		f.put(layout.Nodes+name, fmt.Sprintf(`{"name":%q}`, name))
-		f.put(layout.Live+name, `{"compose":8}`)
+		f.put(layout.Live+name, `{"compose":9}`)
 		running.Go(func() { follower.Follow(t.Context(), shared, name, f.machine(), storetest.Quiet()) })
 		running.Go(func() { coordinator.Run(t.Context(), shared, name, time.Hour, storetest.Quiet()) })
 	}

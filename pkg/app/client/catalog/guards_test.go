@@ -16,7 +16,7 @@ func TestPlaceRefusesWhatANodeCouldNotRun(t *testing.T) {
 	f := newFleet(t, 0)
 	f.put(layout.Nodes+"n1", `{"name":"n1","replica":true}`)
 	f.put(layout.Nodes+"n2", `{"name":"n2"}`)
-	f.put(layout.Live+"n1", `{"compose":8}`)
+	f.put(layout.Live+"n1", `{"compose":9}`)
 	require.ErrorContains(t, f.setProject(project.Service{Name: "web", RegistryAuth: "login"}), "needs the secret login")
 }
 
@@ -44,7 +44,7 @@ func TestPlacingARevisionAgainChangesOnlyItsConsents(t *testing.T) {
 func TestWhichRevisionKnowsBestWhereTheDataIs(t *testing.T) {
 	f := newFleet(t, 0)
 	f.put(layout.Nodes+"n1", `{"name":"n1"}`)
-	f.put(layout.Live+"n1", `{"compose":8}`)
+	f.put(layout.Live+"n1", `{"compose":9}`)
 	db := project.Placement{Name: "db", DataNode: project.DataNode{Node: "n1"}}
 	// Each pair of revisions disagrees about one volume.
 	var all []rollout.Revision

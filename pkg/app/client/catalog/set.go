@@ -155,17 +155,7 @@ func (c *Catalog) repeats(d Draft) bool {
 // ChangesOnlyOptions reports whether Set would store no revision for a placed draft, but other options in the latest.
 func (c *Catalog) ChangesOnlyOptions(d Draft) bool {
 	isPlain := d.Text != nil && d.Cause.Verb == "" && len(d.Together) == 0
-	return isPlain && c.hasConfigOfLatest(d) && !c.awaitsRetry(d.Group) && !c.repeats(d) && c.replicasCopyOptions()
-}
-
-// replicasCopyOptions is false beside a coordinator of version.Previous, which takes options only from a new revision.
-func (c *Catalog) replicasCopyOptions() bool {
-	for name, can := range c.Live {
-		if c.Nodes[name].Replica && can.Compose < project.OwnAbility {
-			return false
-		}
-	}
-	return true
+	return isPlain && c.hasConfigOfLatest(d) && !c.awaitsRetry(d.Group) && !c.repeats(d)
 }
 
 // termsOf returns the write that tells the nodes what the operator has agreed to, and keeps the causes of the history.

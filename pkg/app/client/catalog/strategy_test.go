@@ -15,8 +15,8 @@ func TestAStrategyMustLeaveEachServiceANode(t *testing.T) {
 	c := New(records.New(), nil)
 	c.Put(layout.Nodes+"n1", []byte(`{"name":"n1","replica":true,"labels":{"zone":"a"}}`), 1, false)
 	c.Put(layout.Nodes+"n2", []byte(`{"name":"n2"}`), 1, false)
-	c.Put(layout.Live+"n1", []byte(`{"compose":8}`), 1, false)
-	c.Put(layout.Live+"n2", []byte(`{"compose":8}`), 1, false)
+	c.Put(layout.Live+"n1", []byte(`{"compose":9}`), 1, false)
+	c.Put(layout.Live+"n2", []byte(`{"compose":9}`), 1, false)
 	d := c.Draft("web", []byte("{}"))
 	require.NoError(t, c.checkLimits(d))
 

@@ -70,7 +70,7 @@ func TestANodeThatIsTooOldIsAProblem(t *testing.T) {
 	entries := []registry.Entry{node("a", project.OwnAbility), node("b", project.BaseAbility), node("c", project.BaseAbility-1)}
 	problems := facts{quorum: true, entries: entries}.cluster().Problems(nil)
 	require.Len(t, problems, 1)
-	require.Regexp(t, "^c: release: .*by way of 0.9.0.*git checkout", problems[0].String())
+	require.Regexp(t, "^c: release: .*by way of 0.10.0.*git checkout", problems[0].String())
 
 	entries[2].Status = registry.Unreadable()
 	problems = facts{quorum: true, entries: entries}.cluster().Problems(nil)
