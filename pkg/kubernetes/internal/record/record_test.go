@@ -28,7 +28,7 @@ func TestEraseLeavesOnlyWhatIsNotKubernetes(t *testing.T) {
 	require.ErrorContains(t, Erase(t.Context(), store.Client()), "cannot decode the secret")
 	require.Contains(t, store.Keys, layout.KubernetesSetup+"spec", "the next attempt needs it")
 
-	delete(store.Keys, layout.SecretValues+JoinSecret)
+	store.Delete(layout.SecretValues + JoinSecret)
 	require.NoError(t, Erase(t.Context(), store.Client()))
 	require.ElementsMatch(t, []string{layout.Nodes + "n1", layout.SecretValues + "other", layout.SecretIndex + "other"}, slices.Collect(maps.Keys(store.Keys)))
 }

@@ -1,0 +1,18 @@
+package storetest
+
+import (
+	"crypto/x509"
+	"crypto/x509/pkix"
+
+	"github.com/corebox-os/corebox/pkg/cluster/events"
+	"github.com/corebox-os/corebox/pkg/cluster/keyspace"
+	"github.com/corebox-os/corebox/pkg/model/layout"
+	"github.com/corebox-os/corebox/pkg/testbed/kvtest"
+)
+
+// Connect dials a store in memory as local.Access dials kvd: the client stores events and obeys fences.
+// Its certificate has the name and the role. The caller has to close it.
+func Connect(store *kvtest.Store, name string, role layout.Role) *kvtest.Conn {
+	leaf := &x509.Certificate{Subject: pkix.Name{CommonName: name, Organization: []string{string(role)}}}
+	return store.Dial(name, events.Interceptor(func() *x509.Certificate { return leaf }), keyspace.Interceptor)
+}
