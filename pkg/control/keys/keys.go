@@ -45,22 +45,36 @@ type RehearsalMark struct {
 // a coordinator which takes over does not excuse what the rollout has broken. It also outlasts a superseded revision.
 type Baseline map[string][]string
 
-// Document has the text of a config.
-func Document(group, digest string) string {
-	return layout.Groups + "documents/" + group + "/" + digest
+// Documents has the texts of a group's configs by digest, and the other keys that its deployer may write.
+func Documents(group string) keyspace.Map[[]byte] {
+	return keyspace.Map[[]byte](layout.Groups + "documents/" + group + "/")
 }
 
-// Terms has the project.Terms of a group's latest revision. It lies among the documents, which a deployer may write.
-func Terms(group string) string { return Document(group, "terms") }
+// Document has the text of a config.
+func Document(group, digest string) keyspace.Key[[]byte] { return Documents(group).At(digest) }
+
+// Terms has the terms of a group's latest revision. It lies among the documents, which a deployer may write.
+func Terms(group string) keyspace.Key[project.Terms] {
+	return keyspace.Key[project.Terms](Document(group, "terms"))
+}
 
 // Applied says that `nodectl apply` manages a group, and from which commit. It lies among the documents too.
-func Applied(group string) string { return Document(group, "applied") }
+// Only package catalog knows its fields, and a saved cluster has it as it is.
+func Applied(group string) keyspace.Key[[]byte] { return Document(group, "applied") }
 
 // Password has the bcrypt hash for a project.SiteLogin. It lies among the documents, which only nodes, deployers and operators read.
-func Password(group, id string) string { return Document(group, "password-"+id) }
+func Password(group, id string) keyspace.Key[string] {
+	return keyspace.Key[string](Document(group, "password-"+id))
+}
 
-// Definition has a service's definition, or a project's Compose files. It lies below layout.Secrets, so that no node can read it.
-func Definition(group, id string) string { return layout.Secrets + "groups/" + group + "/" + id }
+// Definitions has the packed definitions of a group's services, and its Compose files, by ID. It lies below layout.Secrets,
+// so that no node can read it.
+func Definitions(group string) keyspace.Map[[]byte] {
+	return keyspace.Map[[]byte](layout.Secrets + "groups/" + group + "/")
+}
+
+// Definition has a service's definition, or a project's Compose files.
+func Definition(group, id string) keyspace.Key[[]byte] { return Definitions(group).At(id) }
 
 // Unchanged is the condition that a key was last written at a revision, or is absent with 0.
 func Unchanged(key string, revision int64) clientv3.Cmp {

@@ -31,9 +31,9 @@ func TestAnOpenCopyIsWarnedOfUntilItIsConfined(t *testing.T) {
 		r := rollout.Revision{Number: number, Digest: rollout.Digest(text), Services: []project.Placement{web}}
 		plain, err := json.Marshal(project.Service{Name: "web"}.WithEgress(label))
 		require.NoError(t, err)
-		put(keys.Definition("staging", label), string(project.Pack(plain)))
-		put(keys.Document("staging", r.Digest), string(text))
-		put(keys.Terms("staging"), records.Encode(project.Terms{Causes: map[int]project.Cause{number: {CopyOf: "shop"}}}))
+		put(string(keys.Definition("staging", label)), string(project.Pack(plain)))
+		put(string(keys.Document("staging", r.Digest)), string(text))
+		put(string(keys.Terms("staging")), records.Encode(project.Terms{Causes: map[int]project.Cause{number: {CopyOf: "shop"}}}))
 		put(layout.Specs+"staging", records.Encode(rollout.Group{Revisions: []rollout.Revision{r}}))
 		put(layout.GroupRollouts+"staging", records.Encode(rollout.Rollout{Stable: r, Target: r, Phase: rollout.Done}))
 		require.NoError(t, u.round(t.Context(), time.Now()))

@@ -98,8 +98,8 @@ func (f *fleet) setProject(s project.Service) error {
 	history.Revisions = append(history.Revisions, rollout.Revision{
 		Number: history.Latest().Number + 1, Digest: rollout.Digest(text), Strategy: rollout.Strategy{Parallel: 1}, Timeout: time.Minute, Services: []project.Placement{entry.Placement},
 	})
-	f.put(keys.Definition("shop", entry.DefinitionID), string(project.Pack(plain)))
-	f.put(keys.Document("shop", rollout.Digest(text)), string(text))
+	f.put(string(keys.Definition("shop", entry.DefinitionID)), string(project.Pack(plain)))
+	f.put(string(keys.Document("shop", rollout.Digest(text))), string(text))
 	f.put(layout.Specs+"shop", records.Encode(history))
 	return nil
 }

@@ -90,14 +90,14 @@ func atRest(state rollout.State, name string) bool {
 
 // readDetails fails only with the store. No node can get a definition that is lost or damaged, and it must not hold up other groups.
 func readDetails(ctx context.Context, store clientv3.KV, group, digest string, byDefinition map[string]stage.Details) (list []stage.Details, err error) {
-	text, err := keys.Get(ctx, store, keys.Document(group, digest))
+	text, err := keys.Get(ctx, store, string(keys.Document(group, digest)))
 	if err != nil {
 		return nil, err
 	}
 	m, _ := project.ParseManifest(text)
 	for _, e := range m.Services {
 		if _, read := byDefinition[e.DefinitionID]; !read {
-			packed, err := keys.Get(ctx, store, keys.Definition(group, e.DefinitionID))
+			packed, err := keys.Get(ctx, store, string(keys.Definition(group, e.DefinitionID)))
 			if err != nil {
 				return nil, err
 			}

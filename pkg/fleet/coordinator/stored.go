@@ -53,14 +53,14 @@ func (c *coordinator) withTies(ctx context.Context, name string, r rollout.Revis
 	if !slices.ContainsFunc(r.Services, func(p project.Placement) bool { return p.DataNode != project.DataNode{} }) {
 		return nil, false, nil
 	}
-	text, err := keys.Get(ctx, c.store, keys.Document(name, r.Digest))
+	text, err := keys.Get(ctx, c.store, string(keys.Document(name, r.Digest)))
 	m, _ := project.ParseManifest(text)
 	if err != nil || len(m.Services) != len(r.Services) {
 		return nil, false, err
 	}
 	pl := placement.Request{Selector: r.Selector, Nodes: slices.Collect(maps.Values(c.Nodes))}
 	for i, e := range m.Services {
-		packed, err := keys.Get(ctx, c.store, keys.Definition(name, e.DefinitionID))
+		packed, err := keys.Get(ctx, c.store, string(keys.Definition(name, e.DefinitionID)))
 		if err != nil {
 			return nil, false, err
 		}

@@ -159,12 +159,12 @@ func newPorts(t *testing.T) ports {
 	manifest := project.Manifest{Compose: project.Format, Services: []project.Entry{{Placement: db, DefinitionID: shopsDefinition, Blobs: []string{shopsBlob}}}}.Encode()
 	revision := rollout.Revision{Number: 1, Digest: rollout.Digest(manifest), Services: []project.Placement{db}}
 	for key, value := range map[string]string{
-		layout.Trust:                             string(get(json.Marshal(c.Trust))),
-		layout.Nodes + callertest.Name:           `{"name":"n1","id":"` + callertest.ID + `","machineID":"m1"}`,
-		layout.Nodes + "n2":                      `{"name":"n2","id":"id-of-n2","machineID":"m2"}`,
-		keys.Document("shop", revision.Digest):   string(manifest),
-		keys.Definition("shop", shopsDefinition): string(project.Pack(get(json.Marshal(project.Service{Images: []project.Image{shopsImage}})))),
-		layout.GroupRollouts + "shop":            records.Encode(rollout.Rollout{Target: revision}),
+		layout.Trust:                                     string(get(json.Marshal(c.Trust))),
+		layout.Nodes + callertest.Name:                   `{"name":"n1","id":"` + callertest.ID + `","machineID":"m1"}`,
+		layout.Nodes + "n2":                              `{"name":"n2","id":"id-of-n2","machineID":"m2"}`,
+		string(keys.Document("shop", revision.Digest)):   string(manifest),
+		string(keys.Definition("shop", shopsDefinition)): string(project.Pack(get(json.Marshal(project.Service{Images: []project.Image{shopsImage}})))),
+		layout.GroupRollouts + "shop":                    records.Encode(rollout.Rollout{Target: revision}),
 	} {
 		get(store.Put(t.Context(), key, value))
 	}

@@ -198,7 +198,7 @@ func (e *export) readGroups(ctx context.Context) error {
 	e.Groups, e.Applied = map[string]savedcluster.Group{}, map[string]json.RawMessage{}
 	e.Paused = slices.Sorted(maps.Keys(m.Pauses))
 	for _, name := range slices.Sorted(maps.Keys(m.Groups)) {
-		applied, err := e.get(ctx, keys.Applied(name))
+		applied, err := e.get(ctx, string(keys.Applied(name)))
 		if err != nil {
 			return err
 		}
@@ -257,7 +257,7 @@ func formerNames(groups map[string]rollout.Group, name string) (names []string) 
 
 func (e *export) readGroup(ctx context.Context, name string, r rollout.Revision) (g savedcluster.Group, err error) {
 	g.Revision, _ = json.Marshal(r) // it was JSON before
-	g.Document, err = e.require(ctx, keys.Document(name, r.Digest))
+	g.Document, err = e.require(ctx, string(keys.Document(name, r.Digest)))
 	if err != nil || !g.IsApplication() {
 		return g, err
 	}
@@ -275,21 +275,21 @@ func (e *export) readGroup(ctx context.Context, name string, r rollout.Revision)
 	}
 	g.Definitions, g.Passwords = map[string][]byte{}, map[string][]byte{}
 	for _, id := range ids {
-		g.Definitions[id], err = e.require(ctx, keys.Definition(name, id))
+		g.Definitions[id], err = e.require(ctx, string(keys.Definition(name, id)))
 		if err != nil {
 			return g, err
 		}
 	}
 	for _, route := range r.Routes {
 		if id := route.Login.ID; id != "" {
-			g.Passwords[id], err = e.get(ctx, keys.Password(name, id)) // without it the site stays locked
+			g.Passwords[id], err = e.get(ctx, string(keys.Password(name, id))) // without it the site stays locked
 		}
 		if err != nil {
 			return g, err
 		}
 	}
 	maps.DeleteFunc(g.Passwords, func(_ string, hash []byte) bool { return hash == nil })
-	text, err := e.get(ctx, keys.Terms(name))
+	text, err := e.get(ctx, string(keys.Terms(name)))
 	var terms project.Terms
 	_ = json.Unmarshal(text, &terms) // an earlier release has stored none
 	g.Cause = terms.Causes[r.Number]

@@ -31,7 +31,7 @@ func (f *fixture) deployPulled(name string) savedcluster.Image {
 	image := project.Image{Name: name + ":1", Pinned: "docker.io/library/" + name + ":1@sha256:" + digest}
 	plain, err := json.Marshal(project.Service{Name: "web", Images: []project.Image{image}})
 	require.NoError(f.t, err)
-	f.put(keys.Definition(name, "web"), string(project.Pack(plain)))
+	f.put(string(keys.Definition(name, "web")), string(project.Pack(plain)))
 	copied := savedcluster.Image{Key: savedcluster.ImageKey(name, image), Blobs: []project.Blob{{Digest: digest, Size: 4}}}
 	require.NoError(f.t, blobstore.Store{Root: f.Root}.AddImage(name, copied))
 	return copied

@@ -94,11 +94,11 @@ func (f *fixture) deploy(name string) string {
 	m := project.Manifest{Compose: project.Format, Source: "source", Services: []project.Entry{{DefinitionID: "web", Blobs: []string{digest}}}}
 	route := project.Route{Host: "shop.test", SiteSettings: project.SiteSettings{Login: project.SiteLogin{User: "me", ID: "id"}}}
 	stable, failed := rollout.Revision{Number: 1, Digest: "good", Routes: []project.Route{route}}, rollout.Revision{Number: 2, Digest: "bad"}
-	f.put(keys.Document(name, "good"), string(m.Encode()))
-	f.put(keys.Document(name, "bad"), forbidden)
-	f.put(keys.Password(name, "id"), "hash")
+	f.put(string(keys.Document(name, "good")), string(m.Encode()))
+	f.put(string(keys.Document(name, "bad")), forbidden)
+	f.put(string(keys.Password(name, "id")), "hash")
 	for id, definition := range map[string]string{savedcluster.Salt: "s", "source": "c", "web": "w", "unused": forbidden} {
-		f.put(keys.Definition(name, id), definition)
+		f.put(string(keys.Definition(name, id)), definition)
 	}
 	f.put(layout.Specs+name, records.Encode(rollout.Group{Revisions: []rollout.Revision{stable, failed}}))
 	f.put(layout.GroupRollouts+name, records.Encode(rollout.Rollout{Stable: stable, Target: failed, Phase: rollout.Reverted}))
@@ -280,7 +280,7 @@ func TestOneDamagedItemLeavesTheRestSaved(t *testing.T) {
 	f := newFixture(t)
 	f.deploy("blog")
 	f.deploy("shop")
-	_, err := f.Store.Delete(t.Context(), keys.Definition("blog", "web"))
+	_, err := f.Store.Delete(t.Context(), string(keys.Definition("blog", "web")))
 	require.NoError(t, err)
 	for i := range savedcluster.MaxEntryBytes >> 20 {
 		f.put(fmt.Sprint("/large/", i), strings.Repeat("x", 1<<20))

@@ -225,7 +225,7 @@ func TestADamagedRecordHoldsUpNoOtherGroup(t *testing.T) {
 	c := newCluster(t)
 	a := butane("", "/etc/a", "1")
 	c.mustApply(directory{"a.bu": a, "b.bu": butane("", "/etc/b", "1")}, at(1), "a 1 rolled out, b 1 rolled out")
-	c.put(keys.Applied("b"), []byte("{"))
+	c.put(string(keys.Applied("b")), []byte("{"))
 	c.mustApply(directory{"a.bu": a}, at(2), "a 1 unchanged")
 }
 

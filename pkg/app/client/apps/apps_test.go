@@ -411,7 +411,7 @@ func TestOneOfSeveralProxiesIsEnoughExceptForADeploy(t *testing.T) {
 
 func TestARemovalNeedsConsentAlsoIfTheDefinitionsAreLost(t *testing.T) {
 	c := newShop(t)
-	documents, err := c.store.Get(t.Context(), strings.TrimSuffix(keys.Document("shop", "x"), "x"), clientv3.WithPrefix())
+	documents, err := c.store.Get(t.Context(), strings.TrimSuffix(string(keys.Document("shop", "x")), "x"), clientv3.WithPrefix())
 	require.NoError(t, err)
 	for _, document := range documents.Kvs {
 		c.delete(string(document.Key))

@@ -67,7 +67,7 @@ func kindOf(request *pb.TxnRequest) string {
 		return "rollouts"
 	case slices.Contains(read, layout.SecretIndex):
 		return "secrets"
-	case strings.HasPrefix(read[0], keys.Definition("shop", "")):
+	case strings.HasPrefix(read[0], string(keys.Definition("shop", ""))):
 		return "definitions"
 	}
 	return strings.Join(read, " ")

@@ -14,7 +14,7 @@ import (
 func TestACopyOfRelease080IsClosedByItsNextDeploy(t *testing.T) {
 	c := newShopWithSpare(t)
 	c.succeed(deployOfStaging(func(*file) {}))
-	c.put(keys.Terms("staging"), encode(project.Terms{Revision: 1, Causes: map[int]project.Cause{1: {Verb: "restore", CopyOf: "shop"}}}))
+	c.put(string(keys.Terms("staging")), encode(project.Terms{Revision: 1, Causes: map[int]project.Cause{1: {Verb: "restore", CopyOf: "shop"}}}))
 	c.succeed(ofStaging(yes(Intent{Verb: Stop})))
 	c.succeed(ofStaging(yes(Intent{Verb: Start})))
 	confined, warning := c.confinementOf(t, "staging")

@@ -17,7 +17,7 @@ import (
 func (c *Catalog) refreshWith(ctx context.Context, applications []string) error {
 	var prefixes []string
 	for _, name := range applications {
-		prefixes = append(prefixes, keys.Document(name, ""))
+		prefixes = append(prefixes, string(keys.Document(name, "")))
 	}
 	snapshot, err := records.SnapshotWith(ctx, c.store, prefixes)
 	if err != nil {
@@ -71,14 +71,14 @@ type Memory struct {
 func (c *Catalog) Memory(group string) Memory {
 	values := map[string][]byte{}
 	for key, value := range c.store.values {
-		isDefinition := strings.HasPrefix(key, keys.Definition(group, "")) && key != keys.Definition(group, saltID)
-		isDocument := strings.HasPrefix(key, keys.Document(group, "")) && key == keys.Document(group, rollout.Digest(value))
+		isDefinition := strings.HasPrefix(key, string(keys.Definition(group, ""))) && key != string(keys.Definition(group, saltID))
+		isDocument := strings.HasPrefix(key, string(keys.Document(group, ""))) && key == string(keys.Document(group, rollout.Digest(value)))
 		if isDefinition || isDocument {
 			values[key] = value
 		}
 	}
 	for id, packed := range c.definitions(group).fresh {
-		values[keys.Definition(group, id)] = packed
+		values[string(keys.Definition(group, id))] = packed
 	}
 	return Memory{Group: group, values: values}
 }
@@ -88,18 +88,18 @@ func (m Memory) Prefixes() []string {
 	if m.Group == "" {
 		return nil
 	}
-	return []string{keys.Terms(m.Group)}
+	return []string{string(keys.Terms(m.Group))}
 }
 
 // Recall spares a Catalog from OpenAt the requests for a group. Its snapshot must have the Memory's Prefixes.
 func (c *Catalog) Recall(ctx context.Context, m Memory) error {
-	terms, err := keys.Get(ctx, c.snapshot, keys.Terms(m.Group))
+	terms, err := keys.Get(ctx, c.snapshot, string(keys.Terms(m.Group)))
 	if err != nil {
 		return err
 	}
 	maps.Copy(c.store.values, m.values)
 	if terms != nil {
-		c.store.values[keys.Terms(m.Group)] = terms
+		c.store.values[string(keys.Terms(m.Group))] = terms
 	}
 	return nil
 }

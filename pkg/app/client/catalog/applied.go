@@ -37,12 +37,12 @@ type Applied struct {
 
 // Applied returns the record of a group. isOwned says that --prune may delete the group.
 func (c *Catalog) Applied(ctx context.Context, group string) (a Applied, isOwned bool, err error) {
-	value, err := c.store.get(ctx, keys.Applied(group))
+	value, err := c.store.get(ctx, string(keys.Applied(group)))
 	if err != nil {
 		return a, false, err
 	}
 	if len(value) == 0 {
-		c.store.values[keys.Applied(group)] = []byte{} // so that it is not asked for again
+		c.store.values[string(keys.Applied(group))] = []byte{} // so that it is not asked for again
 		return a, false, nil
 	}
 	if json.Unmarshal(value, &a) != nil { // the group's deployer can write it, and must not hold up other groups
@@ -75,13 +75,13 @@ func (c *Catalog) originWrites(ctx context.Context, d Draft, history []rollout.R
 	}
 	next.Hold = slices.DeleteFunc(slices.Clone(next.Hold), func(node string) bool { return !slices.Contains(d.Strategy.Hold, node) })
 	if next.IsDisowned && next.Commit.ID == "" && len(next.Hold) == 0 { // it says no more than its absence
-		return []clientv3.Op{clientv3.OpDelete(keys.Applied(d.Group))}, nil
+		return []clientv3.Op{clientv3.OpDelete(string(keys.Applied(d.Group)))}, nil
 	}
 	value, _ := json.Marshal(next) // no field can fail
-	if slices.Equal(value, c.store.values[keys.Applied(d.Group)]) {
+	if slices.Equal(value, c.store.values[string(keys.Applied(d.Group))]) {
 		return nil, nil
 	}
-	return []clientv3.Op{clientv3.OpPut(keys.Applied(d.Group), string(value))}, nil
+	return []clientv3.Op{clientv3.OpPut(string(keys.Applied(d.Group)), string(value))}, nil
 }
 
 // takeFileOptions is TakeOptions for the options of a file, whose hold replaces only that of an earlier file.
@@ -151,5 +151,5 @@ func (w Writer) RestoreApplied(ctx context.Context, group string, saved []byte) 
 	}
 	a.Commits, a.Hold = nil, nil // those revisions and nodes are lost
 	value, _ := json.Marshal(a)  // no field can fail
-	return w.create(ctx, "restore the commit of group "+group, keys.Applied(group), string(value))
+	return w.create(ctx, "restore the commit of group "+group, string(keys.Applied(group)), string(value))
 }

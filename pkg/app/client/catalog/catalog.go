@@ -187,9 +187,9 @@ func (c *Catalog) Document(ctx context.Context, name string, r rollout.Revision)
 	if r.Digest == "" {
 		return nil, nil
 	}
-	key := keys.Document(name, r.Digest)
+	key := string(keys.Document(name, r.Digest))
 	if len(r.Services) > 0 && c.store.values[key] == nil { // manifests are small, and a plan looks at the whole history
-		if err := c.store.getAll(ctx, keys.Document(name, "")); err != nil {
+		if err := c.store.getAll(ctx, string(keys.Document(name, ""))); err != nil {
 			return nil, err
 		}
 	}

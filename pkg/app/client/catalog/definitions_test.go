@@ -68,31 +68,31 @@ func TestAServiceWithHiddenValuesIsPrivate(t *testing.T) {
 func TestOnlyUnusedDefinitionsAreDeleted(t *testing.T) {
 	f := newFleet(t, 0)
 	f.put(layout.Nodes+"n1", `{"name":"n1"}`)
-	f.put(keys.Definition("shop", "unused"), "x")
-	f.put(keys.Definition("shop2", "unused"), "x")
+	f.put(string(keys.Definition("shop", "unused")), "x")
+	f.put(string(keys.Definition("shop2", "unused")), "x")
 	for _, name := range []string{"first", "second"} {
 		f.must(f.setProject(project.Service{Name: name}))
 	}
-	if value, err := keys.Get(t.Context(), f.store, keys.Definition("shop", "unused")); value != nil || err != nil {
+	if value, err := keys.Get(t.Context(), f.store, string(keys.Definition("shop", "unused"))); value != nil || err != nil {
 		t.Errorf("a new revision leaves an unused part: %v", err)
 	}
-	f.put(keys.Definition("shop", "the last write"), "x")
+	f.put(string(keys.Definition("shop", "the last write")), "x")
 	c := f.open()
 	sweep := func(meanwhile func()) {
-		listed, err := f.store.Get(t.Context(), keys.Definition("shop", ""), clientv3.WithPrefix())
+		listed, err := f.store.Get(t.Context(), string(keys.Definition("shop", "")), clientv3.WithPrefix())
 		f.must(err)
 		meanwhile()
 		f.must(Writer{Store: f.store}.sweepDefinitions(t.Context(), c, "shop", c.Groups["shop"].Revisions, listed.Kvs))
 	}
-	anotherOperatorWrites := func() { f.put(keys.Definition("shop", "of another operator"), "x") }
+	anotherOperatorWrites := func() { f.put(string(keys.Definition("shop", "of another operator")), "x") }
 	sweep(anotherOperatorWrites)
 	sweep(anotherOperatorWrites) // now it has been listed, and is written again
-	want := map[string]bool{keys.Definition("shop2", "unused"): true, keys.Definition("shop", "of another operator"): true, keys.Definition("shop", saltID): true}
-	want[keys.Definition("shop", "the last write")] = false
+	want := map[string]bool{string(keys.Definition("shop2", "unused")): true, string(keys.Definition("shop", "of another operator")): true, string(keys.Definition("shop", saltID)): true}
+	want[string(keys.Definition("shop", "the last write"))] = false
 	for _, r := range c.Groups["shop"].Revisions {
 		m, err := c.Manifest(t.Context(), "shop", r)
 		f.must(err)
-		want[keys.Definition("shop", m.Source)], want[keys.Definition("shop", m.Services[0].DefinitionID)] = true, true
+		want[string(keys.Definition("shop", m.Source))], want[string(keys.Definition("shop", m.Services[0].DefinitionID))] = true, true
 	}
 	for key, kept := range want {
 		if value, err := keys.Get(t.Context(), f.store, key); err != nil || (value != nil) != kept {

@@ -152,7 +152,7 @@ func relativeTo(dir string, paths map[string]string) map[string]string {
 func (c *Catalog) readApplied(ctx context.Context) error {
 	var wanted []string
 	for name := range c.Groups {
-		wanted = append(wanted, keys.Applied(name))
+		wanted = append(wanted, string(keys.Applied(name)))
 	}
 	return c.store.getEach(ctx, wanted...)
 }

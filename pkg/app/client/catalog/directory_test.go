@@ -20,7 +20,7 @@ func TestWhichGroupsADirectoryDeletes(t *testing.T) {
 	f.expect("narrow", "!role", file("/etc/narrow", "1"), "revision 1 is on 1 of 1 nodes")
 	f.expect("foreign", "", file("/etc/foreign", "1"), "revision 1 is on 1 of 1 nodes")
 	for _, name := range []string{"db", "gone", "narrow", "web"} {
-		f.put(keys.Applied(name), "{}")
+		f.put(string(keys.Applied(name)), "{}")
 	}
 	for _, test := range []struct{ files, allowed, want string }{
 		{"web.bu .db.bu.swp README.md", "", "deletes [db narrow]"},

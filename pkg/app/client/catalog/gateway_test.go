@@ -67,17 +67,17 @@ func TestWhatADeployerMayWrite(t *testing.T) {
 		"a longer history":        then(history(first, first, added)),
 		"an unknown field":        then(put(layout.Specs+"web", `{"later":1,`+string(valid.GetRequestPut().Value[1:]))),
 		"an unknown setting":      then(spec("web", func(_, added *rollout.Revision) { added.Unknown = []byte(`{"later":1}`) })),
-		"a lease":                 then(&pb.RequestOp{Request: &pb.RequestOp_RequestPut{RequestPut: &pb.PutRequest{Key: []byte(keys.Definition("web", "x")), Lease: 1}}}),
-		"an ignored value":        then(&pb.RequestOp{Request: &pb.RequestOp_RequestPut{RequestPut: &pb.PutRequest{Key: []byte(keys.Definition("web", "x")), IgnoreValue: true}}}),
+		"a lease":                 then(&pb.RequestOp{Request: &pb.RequestOp_RequestPut{RequestPut: &pb.PutRequest{Key: []byte(string(keys.Definition("web", "x"))), Lease: 1}}}),
+		"an ignored value":        then(&pb.RequestOp{Request: &pb.RequestOp_RequestPut{RequestPut: &pb.PutRequest{Key: []byte(string(keys.Definition("web", "x"))), IgnoreValue: true}}}),
 		"no revision":             then(put(layout.Specs+"web", records.Encode(rollout.Group{}))),
 		"erasing its group":       then(remove(layout.Specs + "web")),
 		"a revision in the else":  {Failure: []*pb.RequestOp{valid}},
-		"another's document":      then(put(keys.Document("web2", "x"), "")),
+		"another's document":      then(put(string(keys.Document("web2", "x")), "")),
 		"an event":                then(valid, put(layout.Events+"-/alice/label/x", "{}")),
 		"erasing an event":        then(remove(layout.Events + "-/ci/deploy/x")),
 		"a label":                 then(valid, put(layout.Nodes+"n00", "{}")),
 		"the CA's key":            then(read(layout.CAKeys, "")),
-		"a range beyond its own":  then(read(keys.Definition("web", ""), "\x00")),
+		"a range beyond its own":  then(read(string(keys.Definition("web", "")), "\x00")),
 		"a comparison":            {Compare: []*pb.Compare{{Key: []byte(layout.CAKeys)}}},
 		"a nested transaction":    then(&pb.RequestOp{Request: &pb.RequestOp_RequestTxn{RequestTxn: then(read(layout.CAKeys, ""))}}),
 	} {
@@ -89,8 +89,8 @@ func TestWhatADeployerMayWrite(t *testing.T) {
 	if _, err := stranger.CarryOut(t.Context(), then(valid)); !errors.As(err, new(gateway.Denial)) {
 		t.Errorf("a valid revision from another group's deployer: %v", err)
 	}
-	prefix := keys.Definition("web", "")
-	reply, err := who.CarryOut(t.Context(), then(valid, put(prefix+"x", "part"), read(prefix, clientv3.GetPrefixRangeEnd(prefix)), remove(keys.Document("web", "old"))))
+	prefix := string(keys.Definition("web", ""))
+	reply, err := who.CarryOut(t.Context(), then(valid, put(prefix+"x", "part"), read(prefix, clientv3.GetPrefixRangeEnd(prefix)), remove(string(keys.Document("web", "old")))))
 	if err != nil || !reply.Succeeded || f.open().Groups["web"].Latest().Author != "ci" {
 		t.Errorf("its own group: %v, %v", reply, err)
 	}
@@ -149,10 +149,10 @@ func (kv *recordingKV) Txn(context.Context, *pb.TxnRequest, ...grpc.CallOption) 
 
 func TestADeployerMayCompareItsKeysAndProbeButNotWriteTheSpecs(t *testing.T) {
 	f := newFleet(t, 0)
-	f.put(keys.Definition("web", "other"), "part") // unlike CarryOut, this waits for the store
+	f.put(string(keys.Definition("web", "other")), "part") // unlike CarryOut, this waits for the store
 	who := gateway.Deployer{Name: "ci", Groups: []string{"web"}, Store: f.store}
 	reply, err := who.CarryOut(t.Context(), &pb.TxnRequest{
-		Compare: []*pb.Compare{{Key: []byte(keys.Definition("web", "x"))}, {Key: []byte(layout.Specs + "other")}},
+		Compare: []*pb.Compare{{Key: []byte(string(keys.Definition("web", "x")))}, {Key: []byte(layout.Specs + "other")}},
 		Success: []*pb.RequestOp{{Request: &pb.RequestOp_RequestPut{RequestPut: &pb.PutRequest{Key: []byte(layout.Specs), Value: []byte("probe")}}}},
 	})
 	require.NoError(t, err)
@@ -166,7 +166,7 @@ func TestWhichTransactionsADeployerRelays(t *testing.T) {
 		return &pb.RequestOp{Request: &pb.RequestOp_RequestRange{RequestRange: &pb.RangeRequest{Key: []byte(key)}}}
 	}
 	for op, direct := range map[*pb.RequestOp]bool{
-		read(layout.Specs): true, read(keys.Definition("web", "x")): false, {Request: &pb.RequestOp_RequestPut{}}: false,
+		read(layout.Specs): true, read(string(keys.Definition("web", "x"))): false, {Request: &pb.RequestOp_RequestPut{}}: false,
 	} {
 		kv := new(recordingKV)
 		_, err := gateway.Relay{KVClient: kv, Store: f.store}.Txn(t.Context(), &pb.TxnRequest{Success: []*pb.RequestOp{read(layout.Specs)}, Failure: []*pb.RequestOp{op}})
@@ -197,8 +197,8 @@ func TestADeployerReadsMoreDefinitionsThanOneResponseHolds(t *testing.T) {
 	replica := &gatewayKV{who: gateway.Deployer{Name: "ci", Groups: []string{"shop"}, Store: f.store}}
 	var wanted []string
 	for _, id := range []string{"a", "b", "c", "d", "e"} {
-		wanted = append(wanted, keys.Definition("shop", id))
-		f.put(keys.Definition("shop", id), strings.Repeat(id, project.MaxDefinitionBytes))
+		wanted = append(wanted, string(keys.Definition("shop", id)))
+		f.put(string(keys.Definition("shop", id)), strings.Repeat(id, project.MaxDefinitionBytes))
 	}
 	m := newMemo(clientv3.NewKVFromKVClient(replica, nil))
 	require.NoError(t, m.getEach(t.Context(), wanted...))
@@ -208,7 +208,7 @@ func TestADeployerReadsMoreDefinitionsThanOneResponseHolds(t *testing.T) {
 	}
 
 	replica.requests = 0
-	require.ErrorContains(t, m.getEach(t.Context(), keys.Definition("other", "a"), keys.Definition("other", "b")), "permission denied")
+	require.ErrorContains(t, m.getEach(t.Context(), string(keys.Definition("other", "a")), string(keys.Definition("other", "b"))), "permission denied")
 	require.Equal(t, 1, replica.requests, "a request that has failed for another reason is not repeated")
 }
 

@@ -253,7 +253,7 @@ func TestADocumentThatWasReplacedIsNotUsed(t *testing.T) {
 	f := newFleet(t, 1)
 	text := file("/etc/a", "1")
 	f.expect("web", "", text, "revision 1 is on 1 of 1 nodes")
-	f.put(keys.Document("web", rollout.Digest(text)), string(file("/etc/a", "2")))
+	f.put(string(keys.Document("web", rollout.Digest(text))), string(file("/etc/a", "2")))
 	_, err := f.open().Rollback(t.Context(), "web", 1)
 	f.refused(err, "cannot find the config")
 }

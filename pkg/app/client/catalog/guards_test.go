@@ -52,7 +52,7 @@ func TestWhichRevisionKnowsBestWhereTheDataIs(t *testing.T) {
 		dataNode := project.DataNode{Node: fmt.Sprint(i + 1)}
 		m := project.Manifest{Compose: project.Format, Services: []project.Entry{{Placement: db}}, DataNodes: map[string]project.DataNode{volumes[0]: dataNode, volumes[1]: dataNode}}
 		all = append(all, rollout.Revision{Number: i + 1, Digest: rollout.Digest(m.Encode()), Services: []project.Placement{db}})
-		f.put(keys.Document("shop", all[i].Digest), string(m.Encode()))
+		f.put(string(keys.Document("shop", all[i].Digest)), string(m.Encode()))
 	}
 	c, deletion, other := f.open(), rollout.Revision{Number: 4}, rollout.Revision{Services: []project.Placement{{Name: "web"}}}
 	for name, test := range map[string]struct {

@@ -150,9 +150,9 @@ func (c *Catalog) causes(ctx context.Context, group string) map[int]project.Caus
 	if _, exists := c.Groups[group]; !exists {
 		return nil
 	}
-	value, err := c.store.get(ctx, keys.Terms(group)) // Err has a failure
+	value, err := c.store.get(ctx, string(keys.Terms(group))) // Err has a failure
 	if err == nil && value == nil {
-		c.store.values[keys.Terms(group)] = []byte{} // an earlier release has stored none
+		c.store.values[string(keys.Terms(group))] = []byte{} // an earlier release has stored none
 	}
 	_ = json.Unmarshal(value, &terms) // likewise
 	return terms.Causes

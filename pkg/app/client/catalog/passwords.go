@@ -78,7 +78,7 @@ func (c *Catalog) passwordWrites(ctx context.Context, d Draft, all, kept []rollo
 	needed := passwordIDs(kept)
 	for _, id := range passwordIDs(all) {
 		if !slices.Contains(needed, id) {
-			ops = append(ops, clientv3.OpDelete(keys.Password(d.Group, id)))
+			ops = append(ops, clientv3.OpDelete(string(keys.Password(d.Group, id))))
 		}
 	}
 	if !slices.ContainsFunc(d.Routes, project.Route.IsLocked) {
@@ -99,7 +99,7 @@ func (c *Catalog) passwordWrites(ctx context.Context, d Draft, all, kept []rollo
 		if err != nil {
 			return nil, fmt.Errorf("cannot hash the password of a site: %w", err)
 		}
-		ops = append(ops, clientv3.OpPut(keys.Password(d.Group, id), string(hash)))
+		ops = append(ops, clientv3.OpPut(string(keys.Password(d.Group, id)), string(hash)))
 	}
 	return ops, nil
 }

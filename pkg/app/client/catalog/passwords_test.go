@@ -30,14 +30,14 @@ func TestTheStoreHasTheHashesOfTheKeptRevisions(t *testing.T) {
 	f.addProxyNode("n1", project.BaseAbility)
 	login := project.SiteSettings{Login: project.SiteLogin{User: "team"}}
 	hashes := func() *clientv3.GetResponse {
-		reply, err := f.store.Get(t.Context(), keys.Password("shop", ""), clientv3.WithPrefix())
+		reply, err := f.store.Get(t.Context(), string(keys.Password("shop", "")), clientv3.WithPrefix())
 		require.NoError(t, err)
 		return reply
 	}
 	f.must(f.setProject(siteWith(login, "hunter2")))
 	first := hashes()
 	require.NoError(t, bcrypt.CompareHashAndPassword(first.Kvs[0].Value, []byte("hunter2")))
-	require.Equal(t, keys.Password("shop", f.open().Groups["shop"].Latest().Routes[0].Login.ID), string(first.Kvs[0].Key))
+	require.Equal(t, string(keys.Password("shop", f.open().Groups["shop"].Latest().Routes[0].Login.ID)), string(first.Kvs[0].Key))
 	f.must(f.setProject(siteWith(login, "hunter2")))
 	require.Equal(t, first.Kvs, hashes().Kvs)
 

@@ -50,7 +50,7 @@ func (w Writer) Set(ctx context.Context, c *Catalog, d Draft, author string, con
 		return rollout.Revision{}, false, err
 	}
 	ops = append(ops, newDefinitions.writes...)
-	ops = append(ops, clientv3.OpGet(keys.Definition(d.Group, ""), clientv3.WithPrefix(), clientv3.WithKeysOnly()))
+	ops = append(ops, clientv3.OpGet(string(keys.Definition(d.Group, "")), clientv3.WithPrefix(), clientv3.WithKeysOnly()))
 	reply, err := keys.Commit(records.WithRevision(ctx, d.Revision), w.Store, slices.Concat(w.Fence, conditions, newDefinitions.conditions, c.noneChanged()), ops...)
 	if err != nil {
 		return d.Revision, false, fmt.Errorf("cannot store group %s: %w", d.Group, err)
@@ -58,7 +58,7 @@ func (w Writer) Set(ctx context.Context, c *Catalog, d Draft, author string, con
 		return d.Revision, false, ErrStale
 	}
 	if d.Text != nil {
-		c.store.values[keys.Document(d.Group, d.Digest)] = d.Text
+		c.store.values[string(keys.Document(d.Group, d.Digest))] = d.Text
 	}
 	allDefinitions := reply.Responses[len(ops)-1].GetResponseRange().Kvs
 	_ = w.sweepDefinitions(ctx, c, d.Group, kept, allDefinitions) // the next revision tries again
@@ -100,11 +100,11 @@ func (c *Catalog) writesOf(ctx context.Context, d Draft) (ops []clientv3.Op, kep
 	})
 	ops = []clientv3.Op{clientv3.OpPut(layout.Specs+d.Group, records.Encode(rollout.Group{Revisions: kept, Unknown: group.Unknown})), c.termsOf(ctx, d, kept)}
 	if d.Text != nil {
-		ops = append(ops, clientv3.OpPut(keys.Document(d.Group, d.Digest), string(d.Text)))
+		ops = append(ops, clientv3.OpPut(string(keys.Document(d.Group, d.Digest)), string(d.Text)))
 	}
 	for _, old := range all {
 		if old.Digest != "" && !slices.ContainsFunc(kept, func(k rollout.Revision) bool { return k.Digest == old.Digest }) {
-			ops = append(ops, clientv3.OpDelete(keys.Document(d.Group, old.Digest)))
+			ops = append(ops, clientv3.OpDelete(string(keys.Document(d.Group, old.Digest))))
 		}
 	}
 	if pause, isPaused := c.Pauses[d.Group]; isPaused && d.PassesPause && !c.IsDeployer() {
@@ -161,7 +161,7 @@ func (c *Catalog) ChangesOnlyOptions(d Draft) bool {
 // termsOf returns the write that tells the nodes what the operator has agreed to, and keeps the causes of the history.
 func (c *Catalog) termsOf(ctx context.Context, d Draft, history []rollout.Revision) clientv3.Op {
 	if !slices.ContainsFunc(history, func(r rollout.Revision) bool { return len(r.Services) > 0 }) {
-		return clientv3.OpDelete(keys.Terms(d.Group))
+		return clientv3.OpDelete(string(keys.Terms(d.Group)))
 	}
 	recorded, causes := c.causes(ctx, d.Group), map[int]project.Cause{}
 	for _, r := range history {
@@ -175,7 +175,7 @@ func (c *Catalog) termsOf(ctx context.Context, d Draft, history []rollout.Revisi
 	causes[d.Number] = d.Cause
 	terms := project.Terms{Revision: d.Number, Document: d.Digest, Agreed: d.Agreed, MayChangeData: d.MayChangeData, Returning: c.returning(ctx, d), Causes: causes}
 	terms.Transaction = d.Transaction
-	return clientv3.OpPut(keys.Terms(d.Group), records.Encode(terms))
+	return clientv3.OpPut(string(keys.Terms(d.Group)), records.Encode(terms))
 }
 
 // returning names the services that go back to the stable revision's image from the image of a revision which was never done.
@@ -207,7 +207,7 @@ func (c *Catalog) useSnapshot(ctx context.Context, snapshot clientv3.KV) error {
 	}
 	for name := range m.Groups {
 		if m.Versions[layout.Specs+name].Revision != c.Versions[layout.Specs+name].Revision { // they are written together
-			delete(c.store.values, keys.Terms(name))
+			delete(c.store.values, string(keys.Terms(name)))
 		}
 	}
 	c.Cache, c.snapshot = m, snapshot

@@ -34,7 +34,7 @@ func (w Writer) storeDefinitions(ctx context.Context, c *Catalog, d Draft) (rest
 	if err := w.uploadImages(ctx, c, d); err != nil {
 		return rest, err
 	}
-	saltKey := keys.Definition(d.Group, saltID)
+	saltKey := string(keys.Definition(d.Group, saltID))
 	if c.store.values[saltKey] == nil {
 		_, err := keys.Commit(ctx, w.Store, []clientv3.Cmp{keys.Unchanged(saltKey, 0)}, clientv3.OpPut(saltKey, string(p.salt)))
 		if err != nil {
@@ -60,7 +60,7 @@ func (w Writer) storeDefinitions(ctx context.Context, c *Catalog, d Draft) (rest
 func (c *Catalog) lastingDefinitions(ctx context.Context, group string) []string {
 	m, _ := c.Manifest(ctx, group, c.Groups[group].Latest()) // without it, all are written
 	ids := append(definitionIDs(m.Services), m.Source)
-	return slices.DeleteFunc(ids, func(id string) bool { return c.store.values[keys.Definition(group, id)] == nil })
+	return slices.DeleteFunc(ids, func(id string) bool { return c.store.values[string(keys.Definition(group, id))] == nil })
 }
 
 // batches divides the writes of the fresh definitions, so that none is larger than the largest definition may be.
@@ -74,7 +74,7 @@ func (p *definitions) batches(except []string) (all []batch) {
 			all = append(all, b)
 			b = batch{}
 		}
-		b.writes = append(b.writes, clientv3.OpPut(keys.Definition(p.group, id), string(packed)))
+		b.writes = append(b.writes, clientv3.OpPut(string(keys.Definition(p.group, id)), string(packed)))
 		b.size += len(packed)
 	}
 	return append(all, b)
@@ -86,15 +86,15 @@ func (w Writer) sweepDefinitions(ctx context.Context, c *Catalog, name string, k
 	if len(stored) == 0 {
 		return nil
 	}
-	used := []string{keys.Definition(name, saltID)}
+	used := []string{string(keys.Definition(name, saltID))}
 	for _, r := range kept {
 		m, err := c.Manifest(ctx, name, r)
 		if err != nil {
 			return err
 		}
-		used = append(used, keys.Definition(name, m.Source))
+		used = append(used, string(keys.Definition(name, m.Source)))
 		for _, e := range m.Services {
-			used = append(used, keys.Definition(name, e.DefinitionID))
+			used = append(used, string(keys.Definition(name, e.DefinitionID)))
 		}
 	}
 	unused := slices.DeleteFunc(stored, func(kv *mvccpb.KeyValue) bool { return slices.Contains(used, string(kv.Key)) })

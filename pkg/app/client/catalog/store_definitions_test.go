@@ -32,7 +32,7 @@ func TestARevisionWritesOnlyTheDefinitionsThatTheStoreLacks(t *testing.T) {
 		require.NoError(t, err)
 		_, _, err = Writer{Store: f.store}.Set(t.Context(), c, c.Draft("shop", m.Encode()), "alice")
 		require.NoError(t, err)
-		return keys.Definition("shop", m.Services[0].DefinitionID), keys.Definition("shop", m.Services[1].DefinitionID)
+		return string(keys.Definition("shop", m.Services[0].DefinitionID)), string(keys.Definition("shop", m.Services[1].DefinitionID))
 	}
 	_, db := set("1")
 	first := written(db)

@@ -220,7 +220,7 @@ func (f *follower) limitsOf(ctx context.Context, turn rollout.Turn) (map[string]
 	limits := map[string]project.Limits{}
 	for group, move := range turn.Moves {
 		var terms project.Terms
-		if err := keys.GetJSON(ctx, f.store, keys.Terms(group), &terms); err != nil {
+		if err := keys.GetJSON(ctx, f.store, string(keys.Terms(group)), &terms); err != nil {
 			return nil, err
 		}
 		if terms.Revision != move.Revision || terms.Document != move.Assignment.Document {
@@ -246,7 +246,7 @@ func (f *follower) limitsOf(ctx context.Context, turn rollout.Turn) (map[string]
 // fetch returns a document, or nil. It checks that an operator meant the document for
 // the labels that the node has now.
 func (f *follower) fetch(ctx context.Context, name string, ref project.AssignmentRef) ([]byte, error) {
-	reply, err := keys.Commit(ctx, f.store, nil, clientv3.OpGet(layout.Specs+name), clientv3.OpGet(layout.Nodes+f.node), clientv3.OpGet(keys.Document(name, ref.Document)))
+	reply, err := keys.Commit(ctx, f.store, nil, clientv3.OpGet(layout.Specs+name), clientv3.OpGet(layout.Nodes+f.node), clientv3.OpGet(string(keys.Document(name, ref.Document))))
 	if err != nil {
 		return nil, err
 	}

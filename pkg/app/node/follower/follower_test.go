@@ -23,7 +23,7 @@ func TestNodesApplyOnlyWhatOperatorsMeantForThem(t *testing.T) {
 	require.NoError(t, err)
 	digest := rollout.Digest([]byte("secret"))
 	put(layout.Specs+"db", records.Encode(rollout.Group{Revisions: []rollout.Revision{{Number: 1, Digest: digest, Selector: selector}}}))
-	put(keys.Document("db", digest), "secret")
+	put(string(keys.Document("db", digest)), "secret")
 	put(layout.Nodes+"n1", `{"name":"n1"}`)
 	_, err = node.fetch(t.Context(), "db", project.AssignmentRef{Document: digest})
 	require.ErrorContains(t, err, "selects this node")
@@ -33,7 +33,7 @@ func TestNodesApplyOnlyWhatOperatorsMeantForThem(t *testing.T) {
 	require.Equal(t, "secret", string(text))
 	text, _ = node.fetch(t.Context(), "db", project.AssignmentRef{Document: rollout.Digest(nil)})
 	require.Nil(t, text, "an unknown document")
-	put(keys.Document("db", digest), "replaced")
+	put(string(keys.Document("db", digest)), "replaced")
 	text, _ = node.fetch(t.Context(), "db", project.AssignmentRef{Document: digest})
 	require.Nil(t, text, "a document that was replaced")
 }

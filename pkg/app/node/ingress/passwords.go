@@ -75,7 +75,7 @@ func (p *proxy) findHashes(ctx context.Context, sites []site) {
 		case login.Secret != "":
 			s.hash, s.closed = p.hashSecret(login.Secret, ofSecrets)
 		case login.ID != "":
-			s.hash, s.closed = p.storedHash(ctx, groupkeys.Password(s.group, login.ID), stored)
+			s.hash, s.closed = p.storedHash(ctx, string(groupkeys.Password(s.group, login.ID)), stored)
 		default:
 			remedy := finding.Advise("deploy it with its password again; a later %s can remove that", finding.Appctl("deploy", s.group))
 			s.closed = finding.Finding{Cause: "it is not served, because its stored revision has lost its password", Remedy: remedy}

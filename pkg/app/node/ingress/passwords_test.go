@@ -77,12 +77,12 @@ func TestAHashOutlivesTheStoreAndStaysTheSame(t *testing.T) {
 	}
 	route := shopRoute("shop.test", project.SiteLogin{User: "team", ID: "1"})
 	p, booted := changing(route, route, rollout.Rolling), &proxy{}
-	p.cluster.hashes = map[string]string{groupkeys.Password("shop", "1"): hash}
+	p.cluster.hashes = map[string]string{string(groupkeys.Password("shop", "1")): hash}
 	require.NoError(t, os.WriteFile(file, p.cluster.encodeCopy(), 0o600))
 	booted.cluster.readCopy(file)
 	require.Equal(t, hash, round(booted).hash)
 	for _, bad := range []string{"{env.HOME}", strings.Replace(hash, "10", "31", 1), hash[:57] + "{a}"} {
-		p.cluster.hashes = map[string]string{groupkeys.Password("shop", "1"): bad}
+		p.cluster.hashes = map[string]string{string(groupkeys.Password("shop", "1")): bad}
 		require.Error(t, round(p).closed, bad)
 	}
 

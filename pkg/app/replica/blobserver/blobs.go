@@ -71,7 +71,7 @@ func (d *Server) usedBlobs(ctx context.Context, groups map[string]rollout.Group)
 			if len(r.Services) == 0 && noBlobs != nil { // a stored revision may lack its services
 				continue
 			}
-			text, err := keys.Get(ctx, d.Store, keys.Document(name, r.Digest))
+			text, err := keys.Get(ctx, d.Store, string(keys.Document(name, r.Digest)))
 			if err != nil {
 				return nil, err
 			}

@@ -17,8 +17,8 @@ import (
 func TestAnUnreadableProjectKeepsItsImagesAndHoldsUpNoOther(t *testing.T) {
 	f, blob := newFleet(t), strings.Repeat("a", 64)
 	d := &Server{Root: local.Root(t.TempDir()), Store: f.store}
-	f.put(keys.Document("shop", "v1"), string(project.Manifest{Compose: project.Format, Services: []project.Entry{{Blobs: []string{blob}}}}.Encode()))
-	f.put(keys.Document("later", "v1"), `{"compose":99}`)
+	f.put(string(keys.Document("shop", "v1")), string(project.Manifest{Compose: project.Format, Services: []project.Entry{{Blobs: []string{blob}}}}.Encode()))
+	f.put(string(keys.Document("later", "v1")), `{"compose":99}`)
 	require.NoError(f, os.MkdirAll(filepath.Dir(d.blobs().File("later", blob)), 0o700))
 	require.NoError(f, os.WriteFile(d.blobs().File("later", blob), nil, 0o600))
 	group := rollout.Group{Revisions: []rollout.Revision{{Digest: "v1", Services: []project.Placement{{}}}}}

@@ -124,7 +124,7 @@ func (d *Server) copyImage(ctx context.Context, group, key string) error {
 
 // service returns the zero value, which has no image, for a definition that cannot be read.
 func (d *Server) service(ctx context.Context, group, definitionID string) project.Service {
-	packed, _ := keys.Get(ctx, d.Store, keys.Definition(group, definitionID))
+	packed, _ := keys.Get(ctx, d.Store, string(keys.Definition(group, definitionID)))
 	s, _ := project.ParseService(packed)
 	return s
 }

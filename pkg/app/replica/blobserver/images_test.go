@@ -33,7 +33,7 @@ func TestANodeGetsTheSavedImagesOfItsOwnServices(t *testing.T) {
 	for id, images := range map[int][]project.Image{1: {own, lost}, 2: {other}} {
 		plain, err := json.Marshal(project.Service{Images: images})
 		require.NoError(t, err)
-		f.put(keys.Definition("shop", definitionID(id)), string(project.Pack(plain)))
+		f.put(string(keys.Definition("shop", definitionID(id))), string(project.Pack(plain)))
 	}
 	write := func(content string) string {
 		digest := fmt.Sprintf("%x", sha256.Sum256([]byte(content)))
@@ -86,7 +86,7 @@ func TestALabelOfItsOwnGetsANodeNoPrivateImage(t *testing.T) {
 		f.put(layout.GroupRollouts+"shop", records.Encode(rollout.Rollout{Stable: r, Target: r}))
 		plain, err := json.Marshal(project.Service{Images: []project.Image{image}, RegistryAuth: c.login})
 		require.NoError(t, err)
-		f.put(keys.Definition("shop", definitionID(1)), string(project.Pack(plain)))
+		f.put(string(keys.Definition("shop", definitionID(1))), string(project.Pack(plain)))
 		require.Equal(t, c.want, f.ask(f.as(layout.Node), http.MethodGet, blobstore.ImagePath("shop", savedcluster.ImageKey("shop", image)), "").Code, name)
 	}
 }

@@ -172,7 +172,7 @@ func (d *Server) runs(ctx context.Context, n registry.Node, group string, select
 
 // manifest returns the zero value for a document that is none.
 func (d *Server) manifest(ctx context.Context, group, digest string) (project.Manifest, error) {
-	text, err := keys.Get(ctx, d.Store, keys.Document(group, digest))
+	text, err := keys.Get(ctx, d.Store, string(keys.Document(group, digest)))
 	if err != nil || !project.IsManifest(text) {
 		return project.Manifest{}, err
 	}
@@ -180,7 +180,7 @@ func (d *Server) manifest(ctx context.Context, group, digest string) (project.Ma
 }
 
 func (d *Server) serveDefinition(w http.ResponseWriter, r *http.Request, group, id string) {
-	packed, err := keys.Get(r.Context(), d.Store, keys.Definition(group, id))
+	packed, err := keys.Get(r.Context(), d.Store, string(keys.Definition(group, id)))
 	switch {
 	case err != nil:
 		http.Error(w, err.Error(), http.StatusServiceUnavailable)

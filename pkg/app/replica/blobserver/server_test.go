@@ -77,10 +77,10 @@ func (f serverFleet) selector(text string) rollout.Selector {
 func (f serverFleet) revision(number int, selector string, entries ...project.Entry) rollout.Revision {
 	text := project.Manifest{Compose: project.Format, Services: entries}.Encode()
 	r := rollout.Revision{Number: number, Digest: rollout.Digest(text), Selector: f.selector(selector)}
-	f.put(keys.Document("shop", r.Digest), string(text))
+	f.put(string(keys.Document("shop", r.Digest)), string(text))
 	for _, e := range entries {
 		r.Services = append(r.Services, e.Placement)
-		f.put(keys.Definition("shop", e.DefinitionID), "the values")
+		f.put(string(keys.Definition("shop", e.DefinitionID)), "the values")
 	}
 	return r
 }

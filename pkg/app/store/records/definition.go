@@ -23,7 +23,7 @@ func DefinitionOf(ctx context.Context, store clientv3.KV, group, document string
 			d.Revision = r.Number
 		}
 	}
-	text, err := keys.Get(ctx, store, keys.Document(group, document))
+	text, err := keys.Get(ctx, store, string(keys.Document(group, document)))
 	if err != nil || text == nil { // a node may be far behind
 		return d, err
 	}
