@@ -1,0 +1,123 @@
+package keyspace
+
+import (
+	"context"
+	"fmt"
+	"slices"
+
+	"go.etcd.io/etcd/api/v3/mvccpb"
+	clientv3 "go.etcd.io/etcd/client/v3"
+)
+
+// NamesOnly leaves the values out of a read.
+func NamesOnly() Option { return clientv3.WithKeysOnly() }
+
+// LastWritten reads only the key of a map that was written last.
+func LastWritten() Option { return combine(clientv3.WithLastRev()) }
+
+// FirstCreated reads only the oldest key of a map.
+func FirstCreated() Option { return combine(clientv3.WithFirstCreate()) }
+
+func combine(options []Option) Option {
+	return func(op *clientv3.Op) {
+		for _, option := range options {
+			option(op)
+		}
+	}
+}
+
+// Fetch is Read without a transaction. The client repeats such a request while the store is unavailable, and only ctx limits it.
+// A deployer's gateway does not pass it on.
+func (k Key[T]) Fetch(ctx context.Context, store clientv3.KV, options ...Option) (Entry[T], error) {
+	reply, err := store.Get(ctx, string(k), options...)
+	if err != nil {
+		return Entry[T]{}, err
+	}
+	for _, kv := range reply.Kvs {
+		return entryOf[T](kv, string(k), reply.Header.GetRevision()), nil
+	}
+	return Entry[T]{ReadAt: reply.Header.GetRevision()}, nil
+}
+
+// FetchValue is to Get what Fetch is to Read.
+func (k Key[T]) FetchValue(ctx context.Context, store clientv3.KV, options ...Option) (T, error) {
+	e, err := k.Fetch(ctx, store, options...)
+	if e.IsDamaged {
+		err = fmt.Errorf("cannot read %s: %w", k, ErrDamaged)
+	}
+	return e.Value, err
+}
+
+// Fetch is to Entries what Key.Fetch is to Read.
+func (m Map[T]) Fetch(ctx context.Context, store clientv3.KV, options ...Option) (_ []Entry[T], revision int64, _ error) {
+	reply, err := store.Get(ctx, string(m), append([]Option{clientv3.WithPrefix()}, options...)...)
+	if err != nil {
+		return nil, 0, err
+	}
+	return m.entriesOf(reply.Kvs, reply.Header.GetRevision()), reply.Header.GetRevision(), nil
+}
+
+// FetchValues is to List what Key.Fetch is to Read.
+func (m Map[T]) FetchValues(ctx context.Context, store clientv3.KV, options ...Option) (map[string]T, error) {
+	entries, _, err := m.Fetch(ctx, store, options...)
+	return Values(entries), err
+}
+
+// FetchNames returns the sorted names of the map.
+func (m Map[T]) FetchNames(ctx context.Context, store clientv3.KV) (names []string, _ error) {
+	entries, _, err := m.Fetch(ctx, store, NamesOnly())
+	for _, e := range entries {
+		names = append(names, e.Name)
+	}
+	return names, err
+}
+
+// Values returns the values of some entries by name, without those that are damaged.
+func Values[T any](entries []Entry[T]) map[string]T {
+	values := map[string]T{}
+	for _, e := range entries {
+		if !e.IsDamaged {
+			values[e.Name] = e.Value
+		}
+	}
+	return values
+}
+
+func (m Map[T]) entriesOf(kvs []*mvccpb.KeyValue, readAt int64) (entries []Entry[T]) {
+	for _, kv := range kvs {
+		entries = append(entries, entryOf[T](kv, string(m), readAt))
+	}
+	return entries
+}
+
+// Decode returns the value in some bytes that were read from the key. That is the zero value if they are damaged.
+func (Key[T]) Decode(text []byte) (value T, isValid bool) { return decode[T](text) }
+
+// Has is the condition that the key has a value.
+func (k Key[T]) Has(value T) Condition {
+	return clientv3.Compare(clientv3.Value(string(k)), "=", encode(value))
+}
+
+// Replace is Put for a key that exists, and keeps its lease.
+func (k Key[T]) Replace(value T) Write {
+	return clientv3.OpPut(string(k), encode(value), clientv3.WithIgnoreLease())
+}
+
+// CheckWritable fails unless the caller's role may write the map. It asks for a write that never runs.
+func (m Map[T]) CheckWritable(ctx context.Context, store clientv3.KV) error {
+	never := clientv3.Compare(clientv3.Version(string(m)), "<", 0)
+	_, err := Request(ctx, store, []Condition{never}, clientv3.OpPut(string(m), ""))
+	return err
+}
+
+// ListAfter is Commit that also returns the keys which the map has after the writes, without their values.
+func (m Map[T]) ListAfter(ctx context.Context, store clientv3.KV, conditions []Condition, writes ...Write) ([]Entry[T], error) {
+	reply, err := Request(ctx, store, conditions, append(slices.Clip(writes), m.Range().get([]Option{NamesOnly()}))...)
+	if err != nil {
+		return nil, err
+	}
+	if !reply.Succeeded {
+		return nil, ErrConflict
+	}
+	return m.entriesOf(reply.Responses[len(writes)].GetResponseRange().GetKvs(), reply.Header.GetRevision()), nil
+}
