@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"slices"
 
-	"go.etcd.io/etcd/api/v3/mvccpb"
 	clientv3 "go.etcd.io/etcd/client/v3"
 )
 
@@ -26,17 +25,11 @@ func combine(options []Option) Option {
 	}
 }
 
-// Fetch is Read without a transaction. The client repeats such a request while the store is unavailable, and only ctx limits it.
-// A deployer's gateway does not pass it on.
-func (k Key[T]) Fetch(ctx context.Context, store clientv3.KV, options ...Option) (Entry[T], error) {
-	reply, err := store.Get(ctx, string(k), options...)
-	if err != nil {
-		return Entry[T]{}, err
-	}
-	for _, kv := range reply.Kvs {
-		return entryOf[T](kv, string(k), reply.Header.GetRevision()), nil
-	}
-	return Entry[T]{ReadAt: reply.Header.GetRevision()}, nil
+// Fetch is Read by means of Query.Fetch.
+func (k Key[T]) Fetch(ctx context.Context, store clientv3.KV, options ...Option) (e Entry[T], err error) {
+	revision, err := k.ToEntry(&e).Fetch(ctx, store, options...)
+	e.ReadAt = revision
+	return e, err
 }
 
 // FetchValue is to Get what Fetch is to Read.
@@ -49,12 +42,9 @@ func (k Key[T]) FetchValue(ctx context.Context, store clientv3.KV, options ...Op
 }
 
 // Fetch is to Entries what Key.Fetch is to Read.
-func (m Map[T]) Fetch(ctx context.Context, store clientv3.KV, options ...Option) (_ []Entry[T], revision int64, _ error) {
-	reply, err := store.Get(ctx, string(m), append([]Option{clientv3.WithPrefix()}, options...)...)
-	if err != nil {
-		return nil, 0, err
-	}
-	return m.entriesOf(reply.Kvs, reply.Header.GetRevision()), reply.Header.GetRevision(), nil
+func (m Map[T]) Fetch(ctx context.Context, store clientv3.KV, options ...Option) (all []Entry[T], revision int64, err error) {
+	revision, err = m.ToEntries(&all).Fetch(ctx, store, options...)
+	return all, revision, err
 }
 
 // FetchValues is to List what Key.Fetch is to Read.
@@ -83,13 +73,6 @@ func Values[T any](entries []Entry[T]) map[string]T {
 	return values
 }
 
-func (m Map[T]) entriesOf(kvs []*mvccpb.KeyValue, readAt int64) (entries []Entry[T]) {
-	for _, kv := range kvs {
-		entries = append(entries, entryOf[T](kv, string(m), readAt))
-	}
-	return entries
-}
-
 // Decode returns the value in some bytes that were read from the key. That is the zero value if they are damaged.
 func (Key[T]) Decode(text []byte) (value T, isValid bool) { return decode[T](text) }
 
@@ -112,12 +95,15 @@ func (m Map[T]) CheckWritable(ctx context.Context, store clientv3.KV) error {
 
 // ListAfter is Commit that also returns the keys which the map has after the writes, without their values.
 func (m Map[T]) ListAfter(ctx context.Context, store clientv3.KV, conditions []Condition, writes ...Write) ([]Entry[T], error) {
-	reply, err := Request(ctx, store, conditions, append(slices.Clip(writes), m.Range().get([]Option{NamesOnly()}))...)
+	var entries []Entry[T]
+	list := m.ToEntries(&entries)
+	reply, err := Request(ctx, store, conditions, append(slices.Clip(writes), list.keys.get([]Option{NamesOnly()}))...)
 	if err != nil {
 		return nil, err
 	}
 	if !reply.Succeeded {
 		return nil, ErrConflict
 	}
-	return m.entriesOf(reply.Responses[len(writes)].GetResponseRange().GetKvs(), reply.Header.GetRevision()), nil
+	err = list.takeAll(reply.Responses[len(writes)].GetResponseRange().GetKvs(), reply.Header.GetRevision())
+	return entries, err
 }

@@ -88,15 +88,10 @@ func entryOf[T any](kv *mvccpb.KeyValue, prefix string, readAt int64) Entry[T] {
 }
 
 // Read fails only with the store.
-func (k Key[T]) Read(ctx context.Context, store clientv3.KV, options ...Option) (Entry[T], error) {
-	reply, err := Request(ctx, store, nil, clientv3.OpGet(string(k), options...))
-	if err != nil {
-		return Entry[T]{}, err
-	}
-	for _, kv := range reply.Responses[0].GetResponseRange().GetKvs() {
-		return entryOf[T](kv, string(k), reply.Header.GetRevision()), nil
-	}
-	return Entry[T]{ReadAt: reply.Header.GetRevision()}, nil
+func (k Key[T]) Read(ctx context.Context, store clientv3.KV, options ...Option) (e Entry[T], err error) {
+	revision, err := ReadAll(ctx, store, []Query{k.ToEntry(&e)}, options...)
+	e.ReadAt = revision
+	return e, err
 }
 
 // Get returns the zero value for a key that does not exist, and ErrDamaged for a value that it cannot decode.
@@ -110,14 +105,8 @@ func (k Key[T]) Get(ctx context.Context, store clientv3.KV, options ...Option) (
 
 // Entries returns all keys of the map in their order, with the damaged ones, and the store's revision.
 func (m Map[T]) Entries(ctx context.Context, store clientv3.KV, options ...Option) (all []Entry[T], revision int64, err error) {
-	reply, err := Request(ctx, store, nil, m.Range().get(options))
-	if err != nil {
-		return nil, 0, err
-	}
-	for _, kv := range reply.Responses[0].GetResponseRange().GetKvs() {
-		all = append(all, entryOf[T](kv, string(m), reply.Header.GetRevision()))
-	}
-	return all, reply.Header.GetRevision(), nil
+	revision, err = ReadAll(ctx, store, []Query{m.ToEntries(&all)}, options...)
+	return all, revision, err
 }
 
 // List returns the values by name. It leaves out those that are damaged, so that one bad key stops nothing else.

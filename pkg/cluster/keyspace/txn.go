@@ -46,6 +46,11 @@ func (k Key[T]) Absent() Condition { return k.Unchanged(0) }
 // Present is the condition that the key exists.
 func (k Key[T]) Present() Condition { return clientv3.Compare(clientv3.ModRevision(string(k)), ">", 0) }
 
+// NotAfter is the condition that the key was not written after a revision. It does not notice a deletion.
+func (k Key[T]) NotAfter(revision int64) Condition {
+	return clientv3.Compare(clientv3.ModRevision(string(k)), "<", revision+1)
+}
+
 // NoneAfter is the condition that no key of the map was written after a revision. It does not notice a deletion.
 func (m Map[T]) NoneAfter(revision int64) Condition {
 	return clientv3.Compare(clientv3.ModRevision(string(m)), "<", revision+1).WithPrefix()
@@ -69,6 +74,15 @@ func CommitAt(ctx context.Context, store clientv3.KV, conditions []Condition, wr
 	return reply.Header.GetRevision(), nil
 }
 
+// Retry repeats a read and its commit for as long as they end with ErrConflict.
+func Retry(attempt func() error) error {
+	for {
+		if err := attempt(); !errors.Is(err, ErrConflict) {
+			return err
+		}
+	}
+}
+
 // Request runs any transaction within Timeout. It is for code that passes on the requests of others.
 func Request(ctx context.Context, store clientv3.KV, conditions []Condition, ops ...clientv3.Op) (*clientv3.TxnResponse, error) {
 	return requestWithin(ctx, Timeout, store, conditions, ops)
@@ -78,9 +92,10 @@ func requestWithin(ctx context.Context, limit time.Duration, store clientv3.KV, 
 	hasTime := ctx.Err() == nil // otherwise the store is not even asked
 	ctx, cancel := context.WithTimeout(ctx, limit)
 	defer cancel()
+	began := time.Now()
 	reply, err := store.Txn(ctx).If(conditions...).Then(ops...).Commit()
 	if hasTime && errors.Is(err, context.DeadlineExceeded) {
-		err = fmt.Errorf("cannot reach a quorum of the store within %v: %w", limit, err)
+		err = fmt.Errorf("cannot reach a quorum of the store within %v: %w", min(limit, time.Since(began).Round(time.Second)), err)
 	}
 	return reply, err
 }

@@ -1,60 +1,15 @@
-// Package layout names the keys that a cluster keeps in its store. authority.Policy says who may use them.
-// Values are JSON. Readers ignore fields that they do not know, so a release may add some
+// Package layout names the keys, the roles and the ports of a cluster. Table says of each key what it holds, who may use it,
+// which event it gets and whether it is saved. Readers ignore the fields that they do not know, so a release may add some
 // without a new format.
 package layout
 
 // Format is the value of FormatKey. A node does not act on a store with another one.
 const Format = "1"
 
-// Reserved is the part of the store that applications cannot write.
-const Reserved = "/corebox/"
-
-// The keys and prefixes of a cluster. Operators may read and write all of them.
+// What a node keeps on disk about its cluster. Package local names the other files in StateDir.
 const (
-	Root      = Reserved + "cluster/"
-	FormatKey = Root + "format"
-
-	// Everybody reads these; only operators write them.
-	Trust       = Root + "trust"        // the CAs and the revocations
-	Settings    = Root + "settings"     // limits, and the addresses of the replicas
-	Nodes       = Root + "nodes/"       // + NAME: registry.Node
-	Credentials = Root + "credentials/" // + ID: who got a client certificate
-	Rollouts    = Root + "rollouts/"    // written by the coordinator, a replica; but see Progress
-
-	// Recovery says which saved cluster this one came from. Everybody reads it; only operators write it.
-	Recovery = Root + "recovery"
-	// Replaced has the time at which another cluster has taken this one's place. Everybody reads it; replicas write it.
-	Replaced = Root + "replaced"
-
-	// LastSeen + NODE is when a node that is down was last live. Everybody reads it; replicas write it.
-	LastSeen = Root + "last-seen/"
-	// LastVersions + NODE is a registry.LastVersion, which is written and deleted with LastSeen.
-	LastVersions = Root + "last-versions/"
-	// Drains + NODE is a registry.DrainOrder. Everybody reads it; a node writes its own.
-	Drains = Root + "drains/"
-
-	// Everybody reads these; a node writes those with its own name.
-	Live     = Root + "live/"      // + NODE: registry.Status, under the node's lease
-	Services = Root + "services/"  // + NAME/NODE/ID: service.Instance
-	Progress = Rollouts + "nodes/" // + NODE: rollout.Progress
-
-	// Locks + NAME/NODE/BOOT is a node's place in the queue of a lock. Everybody reads it; a node writes its own.
-	Locks = Root + "locks/"
-
-	// Claims has empty keys, through which joins for one address, machine ID or key conflict.
-	Claims = Root + "claims/"
-
-	// Updates holds the reboot lock. Everybody reads it; every node writes it.
-	Updates = Reserved + "update/"
-
-	// Groups holds group configuration, which may contain secrets. Nodes read it; only
-	// operators write it.
-	Groups = Root + "groups/"
-
-	// Only operators read these.
-	Secrets = Root + "secrets/"
-	CAKeys  = Secrets + "ca"
-	Tokens  = Secrets + "tokens/" // + ID
+	StateDir  = "/var/lib/corebox/cluster"
+	StateFile = StateDir + "/state.json" // a local.State
 )
 
 // A Role is an organization (O) in the subject of a certificate.
@@ -63,13 +18,17 @@ type Role string
 // The roles. A local client without a certificate is an Application.
 const (
 	Operator    Role = "operator"    // everything
-	Node        Role = "node"        // an Application that also has the rights named above
+	Node        Role = "node"        // an Application that also has the rights that Table names
 	Application Role = "application" // reads, and writes outside Reserved
 	Reader      Role = "reader"      // reads
 	Deployer    Role = "deployer"    // a Reader that also sets the groups in its certificate, through a replica's noded
 	Exec        Role = "exec"        // beside Deployer: runs commands in the services of those groups
+	Upgrader    Role = "upgrader"    // beside Reader, for a workstation's timer: sends releases to the nodes
 	Replica     Role = "replica"     // kvd, on the peer port
 	Engine      Role = "engine"      // the Docker API and nothing else, for box migrate
+	// Kubernetes is the role of kube-apiserver. It may use only KubernetesKeys, so that a server with the wrong prefix fails
+	// instead of storing Secrets where applications read them.
+	Kubernetes Role = "kubernetes"
 )
 
 // TunnelInterface is the WireGuard interface between the nodes.
@@ -77,8 +36,19 @@ const TunnelInterface = "corebox-wg"
 
 // The TCP ports of a node.
 const (
-	EnginePort = 2376
-	ClientPort = 2379
-	PeerPort   = 2380
-	JoinPort   = 2381
+	EnginePort  = 2376
+	ClientPort  = 2379
+	PeerPort    = 2380
+	JoinPort    = 2381
+	InspectPort = 2382 // shows the node's logs and containers to operators
 )
+
+// Permits tell the reboot lock what the cluster's upgrades have decided. Nodes are named by their machine IDs.
+type Permits struct {
+	// AreRequired says that a node which follows a channel reboots only with a permit.
+	AreRequired bool `json:"required,omitempty"`
+	// Versions has the version that each node of the present batch may reboot into.
+	Versions map[string]string `json:"versions,omitempty"`
+	// Failed are the nodes that an upgrade goes on without, even if they still hold the lock.
+	Failed []string `json:"failed,omitempty"`
+}

@@ -238,7 +238,7 @@ func ownKeys(name string) [][]string {
 	return [][]string{
 		{layout.Nodes + name, layout.Settings, layout.Trust},
 		{layout.Nodes + name, layout.SecretIndex},
-		{layout.Root + "drains/" + name},
+		{layout.Drains + name},
 	}
 }
 

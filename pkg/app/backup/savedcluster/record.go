@@ -8,7 +8,7 @@ import (
 )
 
 // Records + NODE is the Record of a replica. Only operators read it.
-const Records = layout.Secrets + "saved/"
+const Records = layout.SavedRecords
 
 // A Record says how a replica has last saved the cluster.
 type Record struct {

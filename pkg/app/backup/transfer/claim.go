@@ -11,7 +11,7 @@ import (
 )
 
 // Claims is the prefix of each ClaimKey.
-const Claims = layout.Rollouts + "moves/"
+const Claims = layout.Moves
 
 // ClaimKey has a Claim, under a lease of the command that moves or restores data of a group. That command
 // can store its revision only while the key is there.

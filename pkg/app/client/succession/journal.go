@@ -46,9 +46,9 @@ const JournalFile = "/var/lib/corebox/install-restore"
 func (c Command) JournalKey(old string) string {
 	switch c {
 	case Replace:
-		return layout.Root + "replacements/" + old
+		return layout.Replacements + old
 	case ReplaceLost:
-		return layout.Groups + "lost/" + old
+		return layout.LostNodes + old
 	}
 	return layout.Recovery
 }
