@@ -49,6 +49,9 @@ func Quiet(ctx context.Context) context.Context {
 // VerbOf returns the verb that the events under ctx get, or "".
 func VerbOf(ctx context.Context) string { return causeOf(ctx).event.Verb }
 
+// RoleOf returns the role that the events under ctx get instead of the certificate's, or "".
+func RoleOf(ctx context.Context) Role { return causeOf(ctx).event.Role }
+
 // Record stores an event that goes with no change of the store. It needs a Target.
 func Record(ctx context.Context, store clientv3.KV, e Event) error {
 	if _, err := store.Txn(With(ctx, e)).Commit(); err != nil {

@@ -51,7 +51,8 @@ const (
 	Operator Role = "operator"
 	Deployer Role = "deployer"
 	Upgrader Role = "upgrader"
-	Node     Role = "node" // root on a node without a replica
+	Node     Role = "node"   // root on a node without a replica
+	Engine   Role = "engine" // a member of the group docker on a replica
 	Commit   Role = "commit"
 	Cluster  Role = "cluster" // which is also the author's name
 )

@@ -28,7 +28,7 @@ func AuthorOf(leaf *x509.Certificate) Event {
 		return Event{Author: "unknown"}
 	}
 	e := Event{Author: leaf.Subject.CommonName}
-	for _, role := range []Role{Operator, Deployer, Upgrader, Node} {
+	for _, role := range []Role{Operator, Deployer, Upgrader, Node, Engine} {
 		if e.Role == "" && pki.HasRole(leaf, layout.Role(role)) {
 			e.Role = role
 		}
@@ -58,7 +58,7 @@ func Interceptor(certificate func() *x509.Certificate) grpc.UnaryClientIntercept
 		response := new(pb.TxnResponse)
 		err := invoke(ctx, keyspace.TxnMethod, &pb.TxnRequest{Compare: txn.Compare, Success: ops, Failure: txn.Failure}, response, conn, options...)
 		isFull := errors.Is(rpctypes.Error(err), rpctypes.ErrNoSpace) // a deletion must still make space
-		if len(txn.Success) > 0 && (isFull || lacksInbox(holder, err)) {
+		if len(txn.Success) > 0 && isFull {
 			return invoke(ctx, method, request, reply, conn, options...)
 		}
 		if err != nil {

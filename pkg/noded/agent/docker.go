@@ -8,6 +8,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"io"
 	"net"
 	"net/http"
 	"syscall"
@@ -15,6 +16,7 @@ import (
 
 	"github.com/corebox-os/corebox/pkg/cluster/boxconn"
 	"github.com/corebox-os/corebox/pkg/cluster/caller"
+	"github.com/corebox-os/corebox/pkg/cluster/events"
 	"github.com/corebox-os/corebox/pkg/cluster/pki"
 	"github.com/corebox-os/corebox/pkg/model/layout"
 )
@@ -30,6 +32,11 @@ func runDocker(ctx context.Context, env *Env) error {
 	if err != nil {
 		return err
 	}
+	return serveDocker(ctx, env, listener, env.outbox.Add)
+}
+
+func serveDocker(ctx context.Context, env *Env, listener net.Listener, record func(events.Event)) error {
+	log := &dockerLog{node: env.Name, record: record}
 	config := &tls.Config{GetConfigForClient: func(*tls.ClientHelloInfo) (*tls.Config, error) {
 		pair, err := env.Access.Certificate()
 		if err != nil {
@@ -70,7 +77,13 @@ func runDocker(ctx context.Context, env *Env) error {
 				}
 			}
 		}()
-		splice(ctx, client, client, server)
+		requests, passed := io.Pipe()
+		defer func() { _ = requests.Close() }() // it never fails
+		go func() {
+			see := func(r dockerRequest) { log.add(events.AuthorOf(chain[0]), r) }
+			passed.CloseWithError(passRequests(passed, bufio.NewReader(client), see)) // io.EOF is a half-close
+		}()
+		splice(ctx, client, requests, server)
 	})
 }
 
