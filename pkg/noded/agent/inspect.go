@@ -47,9 +47,13 @@ func inspectServer(env *Env) inspect.Server {
 	if node, _ := env.Node(); node.Replica {
 		orderUpgrade = upgraderOf(env).Order
 	}
+	isReplica := func(node string) bool {
+		state, _ := env.state.get()
+		return state.Replicas[node].IsValid()
+	}
 	return inspect.Server{
 		Root: env.Root, Certificate: env.Access.Certificate, Trust: env.trust, Log: env.Log, Node: env.Name, Record: env.outbox.Add,
-		OrderUpgrade: orderUpgrade,
-		Repair:       repair, Reapply: reapply, Visit: env.visitor.Visit, Relay: relayServer(env), Meter: &workload.Meter{Node: workload.Node{Root: env.Root}},
+		OrderUpgrade: orderUpgrade, IsReplica: isReplica,
+		Repair: repair, Reapply: reapply, Visit: env.visitor.Visit, Relay: relayServer(env), Meter: &workload.Meter{Node: workload.Node{Root: env.Root}},
 	}
 }

@@ -18,9 +18,8 @@ const heartbeat = time.Second
 
 // A Stream is the node's end. It reads and writes the data of the passes.
 type Stream struct {
-	wire       *wire
-	unread     []byte
-	takesCodes bool
+	wire   *wire
+	unread []byte
 }
 
 // Notef shows the operator a line.
@@ -67,12 +66,9 @@ func Serve(ctx context.Context, in io.Reader, out io.Writer, handle Handler, end
 			clock.Sleep(ctx, heartbeat)
 		}
 	})
-	stream := &Stream{wire: w}
-	err := serve(ctx, stream, handle)
-	if stream.takesCodes {
-		_ = w.send(failureCode, []byte(errcode.Of(err))) // the client may have left
-	}
-	_ = w.send(failure, []byte(err.Error())) // likewise
+	err := serve(ctx, &Stream{wire: w}, handle)
+	_ = w.send(failureCode, []byte(errcode.Of(err))) // the client may have left
+	_ = w.send(failure, []byte(err.Error()))         // likewise
 	end()
 	_, _ = io.Copy(io.Discard, in) // closing with unread data could take the error with it
 }
@@ -87,7 +83,6 @@ func serve(ctx context.Context, s *Stream, handle Handler) error {
 		if f.kind != request || json.Unmarshal(f.payload, &r) != nil {
 			return errors.New("expected a request")
 		}
-		s.takesCodes = r.TakesCodes
 		result, err := handle(ctx, r, s)
 		if err != nil {
 			return err

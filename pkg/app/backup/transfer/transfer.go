@@ -79,7 +79,7 @@ const (
 
 // A Request is from the client.
 type Request struct {
-	// TakesCodes is set by Session. A client of version.Previous would fail at the frame for a code.
+	// TakesCodes is set by Session. Without it, a node of version.Previous would send no code with a failure.
 	TakesCodes bool `json:",omitempty"`
 
 	Verb     Verb
@@ -198,7 +198,7 @@ const (
 	note    // a line for the operator
 	data
 	alive
-	failureCode // comes before failure, for a Request with TakesCodes
+	failureCode // comes before failure
 )
 
 // maxFrame has room for all services of a project, each with the 4 MiB of files that travel in its definition, or with the

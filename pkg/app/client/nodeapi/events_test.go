@@ -18,7 +18,7 @@ func TestEveryRouteThatActsHasAnEvent(t *testing.T) {
 		"PlanRestart", "PassGate", "Preview", "Foresee", "Losses", "ConfirmVersion", // they change nothing that runs
 		"BackUp",   // the client records one that an operator has asked for
 		"Repair",   // it is the last look of every deploy, and starts only what the revision says
-		"Transfer", // a move or a restore stores a revision, and the client records a job
+		"Transfer", // the node records the requests on it that move data, a restore stores a revision, and the client records a job
 	}
 	text, err := os.ReadFile("routes.go")
 	require.NoError(t, err)

@@ -14,6 +14,7 @@ import (
 	"syscall"
 	"time"
 
+	"github.com/corebox-os/corebox/pkg/cluster/events"
 	"github.com/corebox-os/corebox/pkg/cluster/local"
 	"github.com/corebox-os/corebox/pkg/cluster/registry"
 	"github.com/corebox-os/corebox/pkg/model/errcode"
@@ -27,6 +28,9 @@ const (
 	maxLongValues = 5_000_000
 	maxReason     = 2 << 10
 )
+
+// AuthorHeader has "cluster" if a replica's controller makes the request. Root on that replica has the same certificate.
+const AuthorHeader = "Corebox-Author"
 
 // A Failure is the last line of a response that has ended early.
 type Failure struct {
@@ -84,6 +88,9 @@ func open(ctx context.Context, transport http.RoundTripper, n registry.Node, r R
 	}
 	if r.Protocol != "" {
 		request.Header = http.Header{"Connection": {"Upgrade"}, "Upgrade": {r.Protocol}}
+	}
+	if role := events.RoleOf(ctx); role == events.Cluster {
+		request.Header.Set(AuthorHeader, string(role))
 	}
 	response, err := transport.RoundTrip(request)
 	if errors.Is(err, syscall.ECONNREFUSED) {

@@ -3,10 +3,14 @@ package inspect
 import (
 	"cmp"
 	"fmt"
+	"io"
+	"net/http"
 	"path"
 	"slices"
 	"strings"
 
+	"github.com/corebox-os/corebox/pkg/app/backup/transfer"
+	"github.com/corebox-os/corebox/pkg/app/client/nodeapi"
 	"github.com/corebox-os/corebox/pkg/app/console"
 	"github.com/corebox-os/corebox/pkg/box/projectdir"
 	"github.com/corebox-os/corebox/pkg/cluster/events"
@@ -18,6 +22,32 @@ import (
 type deed struct {
 	events.Event
 	record func(events.Event) // may be nil
+}
+
+// authorOf takes a request whose certificate has been verified. Only a replica may speak for the cluster.
+func (s Server) authorOf(r *http.Request) events.Event {
+	author := events.AuthorOf(r.TLS.PeerCertificates[0])
+	claimsCluster := r.Header.Get(nodeapi.AuthorHeader) == string(events.Cluster)
+	if claimsCluster && author.Role == events.Operator && s.IsReplica(author.Author) {
+		return events.Event{Author: string(events.Cluster), Role: events.Cluster}
+	}
+	return author
+}
+
+// watchTransfer records the first request of each kind that sends a service's data away, stops the service or replaces its data.
+func (d deed) watchTransfer(conn io.ReadWriter) io.ReadWriter {
+	unseen := map[transfer.Verb]string{transfer.Send: "sends its data", transfer.Hold: "stops for a move", transfer.Install: "takes other data"}
+	watched := transfer.Watch(conn, func(verb transfer.Verb) {
+		if unseen[verb] != "" {
+			d.Verb, d.Detail = "cp", unseen[verb]
+			d.begin()
+			delete(unseen, verb)
+		}
+	})
+	return struct {
+		io.Reader
+		io.Writer
+	}{watched, conn}
 }
 
 // newDeed takes the author from a certificate that has been verified.

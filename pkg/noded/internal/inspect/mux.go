@@ -16,7 +16,6 @@ import (
 	"github.com/corebox-os/corebox/pkg/app/console"
 	"github.com/corebox-os/corebox/pkg/base/clock"
 	"github.com/corebox-os/corebox/pkg/cluster/caller"
-	"github.com/corebox-os/corebox/pkg/cluster/events"
 	"github.com/corebox-os/corebox/pkg/cluster/pki"
 	"github.com/corebox-os/corebox/pkg/cluster/relay"
 	"github.com/corebox-os/corebox/pkg/model/layout"
@@ -85,7 +84,7 @@ func serve[Q, R any](m *mux, route nodeapi.Route[Q, R], handle handler[Q, R]) {
 			if err := parsed.ReadBody(r.Body); err != nil {
 				return invalid("cannot read the request: %w", err)
 			}
-			out.deed = m.server.newDeed(route.Event, events.AuthorOf(r.TLS.PeerCertificates[0]), parsed.Groups)
+			out.deed = m.server.newDeed(route.Event, m.server.authorOf(r), parsed.Groups)
 			err := handle(ctx, parsed.Request, out)
 			out.deed.end(err)
 			return err

@@ -52,6 +52,7 @@ type Server struct {
 	Record      func(events.Event)               // may be nil
 	Certificate func() (*tls.Certificate, error) // the node's
 	Trust       func() registry.Trust
+	IsReplica   func(node string) bool
 	Log         *logrus.Entry
 	Meter       *workload.Meter
 	Repair      func(ctx context.Context, group string) (project.Verdict, error)

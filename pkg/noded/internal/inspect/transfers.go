@@ -3,11 +3,13 @@ package inspect
 import (
 	"context"
 	"encoding/json"
+	"io"
 	"os"
 
 	"github.com/corebox-os/corebox/pkg/app/client/nodeapi"
 	"github.com/corebox-os/corebox/pkg/box/projectdir"
 	"github.com/corebox-os/corebox/pkg/cluster/relay"
+	"github.com/corebox-os/corebox/pkg/model/project"
 	"github.com/corebox-os/corebox/pkg/node/helpercall"
 )
 
@@ -19,7 +21,11 @@ func (s Server) transfer(verb string) handler[nodeapi.Group, none] {
 			return err
 		}
 		context.AfterFunc(ctx, func() { _ = conn.Close() }) // the client knows what it has had a reply to
-		if err := helpercall.ServeTransfer(projectdir.Local{Root: string(s.Root), Group: g.Name}, verb, conn, os.Stderr); err != nil {
+		client := io.ReadWriter(conn)
+		if verb == project.TransferVerb { // the other one only backs up
+			client = out.deed.watchTransfer(conn)
+		}
+		if err := helpercall.ServeTransfer(projectdir.Local{Root: string(s.Root), Group: g.Name}, verb, client, os.Stderr); err != nil {
 			s.Log.WithError(err).WithField("group", g.Name).Debug("a transfer has ended early")
 		}
 		return nil
