@@ -65,7 +65,7 @@ func TestWhichPairsAreClosedFromTheStart(t *testing.T) {
 func TestFloatingAddresses(t *testing.T) {
 	floating := address(100)
 	held := func(address netip.Addr, holder string) View {
-		v := three(func(m *Member) { m.Report.FollowsFloating = true })
+		v := three(unchanged)
 		v.Floating = map[netip.Addr]string{address: holder}
 		return v
 	}

@@ -31,8 +31,6 @@ type Peer struct {
 	IsSealed bool `json:"sealed,omitempty"`
 	// NeedsTunnel says that the pair began with a join over public addresses, and so is closed before its first handshake.
 	NeedsTunnel bool `json:"needsTunnel,omitempty"`
-	// FollowsFloating is from the peer's last Report. Only version.Previous reads it.
-	FollowsFloating bool `json:"followsFloating,omitempty"`
 	// Interface is the one through which the peer is reached outside the tunnel.
 	Interface string `json:"interface,omitempty"`
 	// IsViaVPN says that Interface is a tunnel of the owner's. ReportsVPN says that the peer has found the same on its side.
@@ -193,7 +191,7 @@ func (p Peer) told(r Report, self string, mayHaveKey bool) Peer {
 	case Unsupported:
 		p.Key, p.Port, p.IsSealed, p.ReportsVPN = "", 0, false, false
 	case Running:
-		p.ReportsVPN, p.FollowsFloating = r.Peers[self] == VPN, r.FollowsFloating
+		p.ReportsVPN = r.Peers[self] == VPN
 		if isKey(r.Key) && r.Port != 0 && mayHaveKey {
 			p.Key, p.Port = r.Key, r.Port
 		}

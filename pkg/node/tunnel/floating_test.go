@@ -21,8 +21,8 @@ func TestWhichFloatingAddressesAConfigHas(t *testing.T) {
 
 func TestAnOpenPeerKeepsItsFloatingAddressOutsideTheTunnel(t *testing.T) {
 	ip := netip.MustParseAddr
-	sealed := Peer{Name: "b", Addresses: []netip.Addr{ip("10.0.0.2")}, IsSealed: true, FollowsFloating: true}
-	open := Peer{Name: "c", Addresses: []netip.Addr{ip("10.0.0.3")}, FollowsFloating: true}
+	sealed := Peer{Name: "b", Addresses: []netip.Addr{ip("10.0.0.2")}, IsSealed: true}
+	open := Peer{Name: "c", Addresses: []netip.Addr{ip("10.0.0.3")}}
 	c := Config{Peers: []Peer{sealed, open}, Floating: []Floating{{Address: ip("10.0.0.100"), Holder: "c"}}}
 	require.Empty(t, c.closedFloating())
 	require.Equal(t, sealed.Addresses, c.Followers())

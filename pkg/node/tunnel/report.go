@@ -66,8 +66,6 @@ type Report struct {
 	Port  uint16 `json:"port,omitempty"`
 	// IsStrict says that the node has closed its pairs since its join, so no traffic in clear depends on them.
 	IsStrict bool `json:"strict,omitempty"`
-	// FollowsFloating is true in the phase Running. Without it, version.Previous would route no floating address through the tunnel.
-	FollowsFloating bool `json:"followsFloating,omitempty"`
 	// Peers leaves out those that are Encrypted, so that it is empty in a healthy cluster of any size.
 	Peers map[string]State `json:"peers,omitempty"`
 }

@@ -133,7 +133,7 @@ func (k *tunnelKeeper) round(ctx context.Context, view tunnel.View) (isAwaiting 
 	}
 	verdict := k.monitor.Judge(k.config, view, result.Counters, time.Now())
 	k.report(verdict.Findings...)
-	report := tunnel.Report{Phase: tunnel.Running, IsStrict: view.IsStrict, FollowsFloating: true, Peers: verdict.Peers}
+	report := tunnel.Report{Phase: tunnel.Running, IsStrict: view.IsStrict, Peers: verdict.Peers}
 	switch {
 	case len(k.config.Peers) > 0 && result.Key != "":
 		report.Key, report.Port = result.Key, k.config.Port

@@ -65,9 +65,6 @@ type update struct {
 	Root      string        `json:"root,omitempty"` // trusted for Bundle
 	Urgency   plan.Urgency  `json:"urgency,omitempty"`
 	Started   time.Time     `json:"started,omitzero"`
-	// Recorder is the corebox version of the updater that began it. Only version.Previous reads it, which takes
-	// an update without one for that of a much older updater.
-	Recorder string `json:"recorder,omitempty"`
 
 	Delta      bool               `json:"delta,omitempty"`
 	Size       int64              `json:"size,omitempty"`

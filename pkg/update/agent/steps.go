@@ -9,7 +9,6 @@ import (
 	"math/rand/v2"
 	"time"
 
-	"github.com/corebox-os/corebox/pkg/base/version"
 	"github.com/corebox-os/corebox/pkg/model/errcode"
 	"github.com/corebox-os/corebox/pkg/update/bootdisk"
 	"github.com/corebox-os/corebox/pkg/update/gate"
@@ -138,7 +137,7 @@ func (a *agent) updateFor(offer plan.Offer) *update {
 }
 
 func (a *agent) begin(u *update) error {
-	u.From, u.Started, u.Recorder = a.slots.Running.Version, time.Now(), version.Version
+	u.From, u.Started = a.slots.Running.Version, time.Now()
 	// The slot that shows a failure is about to be overwritten. Older rejections stay, since
 	// they count again after a rollback.
 	maps.Copy(a.record.Rejected, a.rejected())

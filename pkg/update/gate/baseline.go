@@ -26,7 +26,6 @@ const Dir = "/var/lib/corebox/update"
 // A Baseline is what worked under the old version, and later the verdict on the new one.
 type Baseline struct {
 	Works map[string]bool `json:"works"`
-	previousFlags
 	// BootTime is how long the old version took to reach multi-user.target.
 	BootTime time.Duration `json:"bootTime,omitempty"`
 	// StartPeriod is the longest that a container's health check allows for its start.

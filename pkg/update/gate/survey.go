@@ -19,7 +19,7 @@ func (n Node) Capture(ctx context.Context) (Baseline, error) {
 	if err != nil {
 		return Baseline{}, err
 	}
-	b := Baseline{previousFlags: allFlags(), BootTime: units[multiUser].time("ActiveEnter")}
+	b := Baseline{BootTime: units[multiUser].time("ActiveEnter")}
 	s := survey{}
 	now := n.uptime()
 	for _, u := range units {

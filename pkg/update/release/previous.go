@@ -12,28 +12,26 @@ import (
 type age int
 
 const (
-	otherAge  age = iota // 0.9.0, or no image of corebox
-	before090            // its nodes have to go by way of 0.9.0
-	after090
+	otherAge       age = iota // version.Previous, or no image of corebox
+	beforePrevious            // its nodes have to go by way of version.Previous
+	afterPrevious
 )
 
 func ageOf(root fs.FS) age {
-	has := func(name string) bool {
-		_, err := fs.Stat(root, name)
-		return err == nil
-	}
+	from, errOfFrom := fs.ReadFile(root, "usr/lib/corebox/upgrades-from") // version.Previous is the first to have it
+	_, errOfTarget := fs.Stat(root, "usr/lib/systemd/system/corebox.target")
 	switch {
-	case has("usr/lib/corebox/upgrades-from"):
-		return after090
-	case has("usr/lib/systemd/system/corebox.target") && !has("usr/lib/systemd/system/updated.timer"):
-		return before090
+	case strings.TrimSpace(string(from)) == version.Previous:
+		return afterPrevious
+	case errOfFrom != nil && errOfTarget == nil:
+		return beforePrevious
 	}
 	return otherAge
 }
 
-// checkAges refuses a step that would take the nodes of a channel past 0.9.0.
+// checkAges refuses a step that would take the nodes of a channel past version.Previous.
 func (s step) checkAges(old, next age) error {
-	if old != before090 || next != after090 {
+	if old != beforePrevious || next != afterPrevious {
 		return nil
 	}
 	const format = "cannot offer %s after %s on %s: a node with %[2]s must not take it, because %[4]w; publish that release with --required"

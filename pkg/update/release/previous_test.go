@@ -10,22 +10,19 @@ import (
 	"github.com/corebox-os/corebox/pkg/base/version"
 )
 
-func TestAChannelGoesByWayOfRelease090(t *testing.T) {
-	const units = "usr/lib/systemd/system/"
-	image := func(names ...string) age {
-		root := fstest.MapFS{}
-		for _, name := range names {
-			root[name] = &fstest.MapFile{}
-		}
-		return ageOf(root)
-	}
-	of080, of090, own := image(units+"corebox.target"), image(units+"corebox.target", units+"updated.timer"), ageOf(os.DirFS("../../../rootfs"))
+func TestAChannelGoesByWayOfThePreviousRelease(t *testing.T) {
+	root := fstest.MapFS{}
+	foreign := ageOf(root)
+	root["usr/lib/systemd/system/corebox.target"] = &fstest.MapFile{}
+	older := ageOf(root)
+	root["usr/lib/corebox/upgrades-from"] = &fstest.MapFile{Data: []byte("0.9.0\n")}
+	previous, own := ageOf(root), ageOf(os.DirFS("../../../rootfs"))
 	s := step{name: "3", channels: []string{"stable"}}
 	s.previous.image.Version = "1"
-	err := s.checkAges(of080, own)
+	err := s.checkAges(older, own)
 	require.ErrorIs(t, err, version.ErrTooOld)
 	require.ErrorContains(t, err, "cannot offer 3 after 1 on stable")
-	for _, ages := range [][2]age{{of080, of090}, {of090, own}, {own, own}, {image(), own}} {
+	for _, ages := range [][2]age{{older, previous}, {previous, own}, {own, own}, {foreign, own}} {
 		require.NoError(t, s.checkAges(ages[0], ages[1]))
 	}
 }

@@ -19,7 +19,7 @@ func Following(r gitsource.Record, groups []rollout.Status) (all []finding.Findi
 		return nil
 	}
 	if r.Leader == "" {
-		cause := "no replica follows the repository; if that lasts, upgrade a replica, because older releases cannot"
+		cause := "no replica follows the repository"
 		all = append(all, finding.Finding{Kind: finding.Git, Name: "replica", Cause: cause, MayPass: true})
 	}
 	if r.State.Unreadable != "" {

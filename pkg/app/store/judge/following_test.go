@@ -30,7 +30,7 @@ func TestWhatFollowingReports(t *testing.T) {
 	r.State.Attempt = gitsource.Attempt{Commit: gitsource.Commit{ID: "2222222222"}, Outcome: gitsource.Invalid, File: "fleet/web.bu", Line: 7}
 	const repair = " commit 1111111; the next commit repairs that, and so does 'nodectl follow --retry'"
 	require.Equal(t, []string{
-		"cluster: git replica: no replica follows the repository; if that lasts, upgrade a replica, because older releases cannot",
+		"cluster: git replica: no replica follows the repository",
 		"cluster: git repository: cannot read it: it is away",
 		"cluster: git commit 2222222: it is invalid, and has changed nothing: fleet/web.bu:7; see 'nodectl follow'",
 		"cluster: warning: drift base: files or units on n1, n2, n3 and 1 more differ from" + repair,

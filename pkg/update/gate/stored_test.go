@@ -1,11 +1,6 @@
 package gate
 
-import (
-	"encoding/json"
-	"testing"
-
-	"github.com/stretchr/testify/require"
-)
+import "testing"
 
 func TestAScriptThatWorkedUnderRelease090HasToWork(t *testing.T) {
 	for worked, want := range map[bool]string{false: kept, true: "rejected: check shop: exit status 1"} {
@@ -16,10 +11,4 @@ func TestAScriptThatWorkedUnderRelease090HasToWork(t *testing.T) {
 		h.reboot(old)
 		wantOutcome(t, h, want)
 	}
-}
-
-func TestABaselineHasTheFlagsOfRelease090(t *testing.T) {
-	text, err := json.Marshal(newHost(t).capture())
-	require.NoError(t, err)
-	require.Contains(t, string(text), `"reached":true,"cardsOnly":true`)
 }
