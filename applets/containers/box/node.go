@@ -12,8 +12,8 @@ import (
 	cliflags "github.com/docker/cli/cli/flags"
 	"github.com/moby/moby/client"
 	"github.com/spf13/pflag"
-	clientv3 "go.etcd.io/etcd/client/v3"
 
+	"github.com/corebox-os/corebox/pkg/cluster/keyspace"
 	"github.com/corebox-os/corebox/pkg/cluster/local"
 	"github.com/corebox-os/corebox/pkg/cluster/registry"
 	"github.com/corebox-os/corebox/pkg/model/layout"
@@ -61,6 +61,6 @@ func lookUpNode(access local.Access, name string) (registry.Node, error) {
 	defer func() { _ = store.Close() }() // it only reads
 	ctx, cancel := context.WithTimeout(context.Background(), 20*time.Second)
 	defer cancel()
-	node, _, err := registry.Get(ctx, store, name, clientv3.WithSerializable())
+	node, _, err := registry.Get(ctx, store, name, keyspace.Stale())
 	return node, err
 }

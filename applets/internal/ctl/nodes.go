@@ -12,6 +12,7 @@ import (
 
 	"github.com/corebox-os/corebox/pkg/app/client/nodeapi"
 	"github.com/corebox-os/corebox/pkg/base/cli"
+	"github.com/corebox-os/corebox/pkg/cluster/keyspace"
 	"github.com/corebox-os/corebox/pkg/cluster/registry"
 	"github.com/corebox-os/corebox/pkg/control/rollout"
 	"github.com/corebox-os/corebox/pkg/model/errcode"
@@ -38,7 +39,7 @@ func TargetEntries(ctx *ucli.Context, others ...layout.Role) (nodeapi.HTTP, []re
 	}
 	var entries []registry.Entry
 	err = CallStore(ctx, min(ctx.Duration("timeout"), time.Minute), func(call context.Context, store *clientv3.Client) (err error) {
-		entries, _, err = registry.List(call, store, clientv3.WithSerializable())
+		entries, _, err = registry.List(call, store, keyspace.Stale())
 		return err
 	})
 	if err != nil {

@@ -17,6 +17,7 @@ import (
 	"github.com/corebox-os/corebox/pkg/base/cli"
 	"github.com/corebox-os/corebox/pkg/base/clock"
 	"github.com/corebox-os/corebox/pkg/cluster/events"
+	"github.com/corebox-os/corebox/pkg/cluster/keyspace"
 	"github.com/corebox-os/corebox/pkg/cluster/local"
 	"github.com/corebox-os/corebox/pkg/cluster/mirror"
 	"github.com/corebox-os/corebox/pkg/model/layout"
@@ -86,7 +87,7 @@ func (c clusterVerbs) events(ctx *ucli.Context) error {
 	return ctl.WithStore(ctx, func(store *clientv3.Client) error {
 		all, revision, stale := listEvents(ctx, store)
 		if local.NoQuorum(stale) { // one replica's copy is better than nothing
-			all, revision, _ = listEvents(ctx, store, clientv3.WithSerializable())
+			all, revision, _ = listEvents(ctx, store, keyspace.Stale())
 		}
 		if all == nil {
 			return ctl.ExplainStore(ctx, stale)

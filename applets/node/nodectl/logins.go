@@ -13,7 +13,6 @@ import (
 	"time"
 
 	ucli "github.com/urfave/cli/v2"
-	clientv3 "go.etcd.io/etcd/client/v3"
 	"golang.org/x/crypto/ssh"
 
 	"github.com/corebox-os/corebox/applets/internal/ctl"
@@ -21,6 +20,7 @@ import (
 	appplan "github.com/corebox-os/corebox/pkg/app/client/plan"
 	"github.com/corebox-os/corebox/pkg/base/cli"
 	"github.com/corebox-os/corebox/pkg/base/clock"
+	"github.com/corebox-os/corebox/pkg/cluster/keyspace"
 	"github.com/corebox-os/corebox/pkg/cluster/registry"
 	"github.com/corebox-os/corebox/pkg/login/sshconfig/revocation"
 	"github.com/corebox-os/corebox/pkg/node/config/document"
@@ -295,7 +295,7 @@ func (c loginsCall) askBriefly(keys []string) []apps.NodeLogins {
 
 	listing, cancel := context.WithTimeout(c.Context.Context, limit)
 	defer cancel()
-	entries, _, _ := registry.List(listing, c.client.Store, clientv3.WithSerializable()) // without them, each node keeps its own error
+	entries, _, _ := registry.List(listing, c.client.Store, keyspace.Stale()) // without them, each node keeps its own error
 	return markDown(all, entries)
 }
 

@@ -20,6 +20,7 @@ import (
 	"github.com/corebox-os/corebox/pkg/app/store/records"
 	"github.com/corebox-os/corebox/pkg/base/cli"
 	"github.com/corebox-os/corebox/pkg/cluster/local"
+	"github.com/corebox-os/corebox/pkg/cluster/mirror"
 	"github.com/corebox-os/corebox/pkg/cluster/registry"
 	"github.com/corebox-os/corebox/pkg/control/rollout"
 	"github.com/corebox-os/corebox/pkg/model/layout"
@@ -98,8 +99,7 @@ func (c clusterVerbs) nodes(ctx *ucli.Context) error {
 		return err
 	}
 	return ctl.WithStore(ctx, func(store *clientv3.Client) error {
-		var nodesChanged, liveChanged clientv3.WatchChan
-		for last := ""; ; {
+		for last, isFirst := "", true; ; isFirst = false {
 			cluster, failure := listNodes(ctx, store)
 			nodes := cluster.Nodes
 			var groups []rollout.Status
@@ -116,25 +116,18 @@ func (c clusterVerbs) nodes(ctx *ucli.Context) error {
 			if err := errors.Join(err, c.Out.Flush()); err != nil {
 				return err
 			}
-			if !ctx.Bool("watch") || failure != nil && (!local.NoQuorum(failure) || nodes == nil && nodesChanged == nil) {
+			if !ctx.Bool("watch") || failure != nil && (!local.NoQuorum(failure) || nodes == nil && isFirst) {
 				return ctl.ExplainStore(ctx, failure)
 			}
 			if failure != nil && text != last {
 				_, _ = fmt.Fprintf(c.Err, "%s: %v\n", c.Name, ctl.ExplainStore(ctx, failure)) // there is nowhere else to say it
 			}
-			if last = text; nodesChanged == nil {
-				nodesChanged, liveChanged = store.Watch(ctx.Context, layout.Nodes, clientv3.WithPrefix()), store.Watch(ctx.Context, layout.Live, clientv3.WithPrefix())
-				continue // something may have changed before the watches began
+			last = text
+			wait, cancel := context.WithTimeout(ctx.Context, 5*time.Second) // promotions, alarms and a lost quorum change no key
+			if nodes == nil || mirror.AwaitBelow(wait, store, cluster.Revision, layout.Nodes, layout.Live) != nil {
+				<-wait.Done()
 			}
-			open := true
-			select {
-			case _, open = <-nodesChanged:
-			case _, open = <-liveChanged:
-			case <-time.After(5 * time.Second): // promotions, alarms and a lost quorum change no key
-			}
-			if !open {
-				nodesChanged = nil
-			}
+			cancel()
 		}
 	})
 }

@@ -10,6 +10,7 @@ import (
 	clientv3 "go.etcd.io/etcd/client/v3"
 
 	"github.com/corebox-os/corebox/pkg/box/projectdir"
+	"github.com/corebox-os/corebox/pkg/cluster/keyspace"
 	"github.com/corebox-os/corebox/pkg/model/finding"
 	"github.com/corebox-os/corebox/pkg/model/project"
 )
@@ -137,7 +138,7 @@ func (m *Monitor) startNext(demands map[string]demand, now time.Time) {
 func (m *Monitor) assigned(ctx context.Context) map[Task]project.Tasks {
 	m.readGroups()
 	if slices.ContainsFunc(slices.Collect(maps.Values(m.groups)), func(a assigned) bool { return a.hasData }) {
-		setting, revision, err := ReadSetting(ctx, m.Store, clientv3.WithSerializable())
+		setting, revision, err := ReadSetting(ctx, m.Store, keyspace.Stale())
 		if err == nil && revision != m.revision { // otherwise the last setting holds
 			m.setting, m.revision = setting, revision
 			m.readGroups()

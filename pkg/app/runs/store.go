@@ -2,18 +2,26 @@ package runs
 
 import (
 	"context"
-	"encoding/json"
+	"errors"
 	"fmt"
 	"strings"
 	"time"
 
 	clientv3 "go.etcd.io/etcd/client/v3"
 
+	"github.com/corebox-os/corebox/pkg/cluster/keyspace"
 	"github.com/corebox-os/corebox/pkg/model/layout"
 	"github.com/corebox-os/corebox/pkg/model/project"
 )
 
 const timeout = 5 * time.Second
+
+const (
+	// Records has the records of all tasks. See Task.prefix.
+	Records keyspace.Map[Record] = layout.Runs
+	// Setting is the cluster's setting for backups, without its credentials.
+	Setting keyspace.Key[*project.ClusterBackup] = layout.Backups
+)
 
 // A Task is a service that has a schedule.
 type Task struct {
@@ -31,11 +39,11 @@ func BackupOf(group string, s project.Service) Task {
 const jobData = "+data"
 
 // prefix + NODE/last is the Record that a node has last written. The latest of them counts.
-func (t Task) prefix() string {
+func (t Task) prefix() keyspace.Map[Record] {
 	if t.IsOfJobData {
-		return layout.Runs + t.Group + "." + t.Service + jobData + "/"
+		return Records.Below(t.Group + "." + t.Service + jobData + "/")
 	}
-	return layout.Runs + t.Group + "." + t.Service + "/"
+	return Records.Below(t.Group + "." + t.Service + "/")
 }
 
 // TaskOf returns whose a key of the store is.
@@ -56,14 +64,14 @@ func (t Task) Read(ctx context.Context, store clientv3.KV) (Record, error) {
 func (t Task) read(ctx context.Context, store clientv3.KV) (r Record, revision int64, err error) {
 	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
-	reply, err := store.Get(ctx, t.prefix(), clientv3.WithLastRev()...)
+	last, revision, err := t.prefix().Fetch(ctx, store, keyspace.LastWritten())
 	if err != nil {
 		return r, 0, fmt.Errorf("cannot read the last run from the store: %w", err)
 	}
-	for _, kv := range reply.Kvs {
-		_ = json.Unmarshal(kv.Value, &r) // a damaged record begins anew
+	for _, e := range last {
+		r = e.Value // a damaged record begins anew
 	}
-	return r, reply.Header.Revision, nil
+	return r, revision, nil
 }
 
 // Update stores a node's change of the latest record. It calls change again if another write came between.
@@ -75,14 +83,12 @@ func (t Task) Update(ctx context.Context, store clientv3.KV, node string, change
 		if err != nil {
 			return err
 		}
-		value, _ := json.Marshal(change(old)) // no field can fail
-		unchanged := clientv3.Compare(clientv3.ModRevision(t.prefix()), "<", revision+1).WithPrefix()
-		reply, err := store.Txn(ctx).If(unchanged).Then(clientv3.OpPut(t.prefix()+node+"/last", string(value))).Commit()
-		if err != nil {
-			return fmt.Errorf("cannot record the run in the store: %w", err)
-		}
-		if reply.Succeeded {
+		err = keyspace.Commit(ctx, store, []keyspace.Condition{t.prefix().NoneAfter(revision)}, t.prefix().At(node+"/last").Put(change(old)))
+		if err == nil {
 			return nil
+		}
+		if !errors.Is(err, keyspace.ErrConflict) {
+			return fmt.Errorf("cannot record the run in the store: %w", err)
 		}
 	}
 }
@@ -91,12 +97,12 @@ func (t Task) Update(ctx context.Context, store clientv3.KV, node string, change
 func ReadSetting(ctx context.Context, store clientv3.KV, options ...clientv3.OpOption) (setting *project.ClusterBackup, revision int64, err error) {
 	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
-	reply, err := store.Get(ctx, layout.Backups, options...)
-	if err == nil && len(reply.Kvs) > 0 {
-		revision, err = reply.Kvs[0].ModRevision, json.Unmarshal(reply.Kvs[0].Value, &setting)
+	e, err := Setting.Fetch(ctx, store, options...)
+	if e.IsDamaged {
+		err = keyspace.ErrDamaged
 	}
 	if err != nil {
 		return nil, 0, fmt.Errorf("cannot read the cluster's setting for backups: %w", err)
 	}
-	return setting, revision, nil
+	return e.Value, e.Revision, nil
 }

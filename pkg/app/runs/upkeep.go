@@ -2,14 +2,12 @@ package runs
 
 import (
 	"context"
-	"encoding/json"
 	"fmt"
 	"time"
 
 	clientv3 "go.etcd.io/etcd/client/v3"
 
 	"github.com/corebox-os/corebox/pkg/app/backup/backupset"
-	"github.com/corebox-os/corebox/pkg/model/layout"
 )
 
 // AppendOnly is what the owner is told of a destination that refuses deletions. It is no problem.
@@ -80,13 +78,13 @@ func LastBackup(records []Record) (last backupset.ID) {
 func ReadGroup(ctx context.Context, store clientv3.KV, group string) ([]Record, error) {
 	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
-	reply, err := store.Get(ctx, layout.Runs+group+".", clientv3.WithPrefix())
+	entries, _, err := Records.Below(group+".").Fetch(ctx, store)
 	if err != nil {
 		return nil, fmt.Errorf("cannot read the last runs from the store: %w", err)
 	}
-	records := make([]Record, len(reply.Kvs))
-	for i, kv := range reply.Kvs {
-		_ = json.Unmarshal(kv.Value, &records[i]) // a damaged record knows nothing
+	records := make([]Record, len(entries))
+	for i, e := range entries {
+		records[i] = e.Value // a damaged record knows nothing
 	}
 	return records, nil
 }

@@ -62,6 +62,15 @@ func (m Map[T]) FetchNames(ctx context.Context, store clientv3.KV) (names []stri
 	return names, err
 }
 
+// ClusterID returns the ID of the store that has the map. It needs no quorum.
+func (m Map[T]) ClusterID(ctx context.Context, store clientv3.KV) (uint64, error) {
+	reply, err := store.Get(ctx, string(m), Stale())
+	if err != nil {
+		return 0, err
+	}
+	return reply.Header.GetClusterId(), nil
+}
+
 // Values returns the values of some entries by name, without those that are damaged.
 func Values[T any](entries []Entry[T]) map[string]T {
 	values := map[string]T{}

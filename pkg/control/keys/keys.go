@@ -23,17 +23,19 @@ import (
 
 // The keys of the control plane.
 const (
-	Specs       keyspace.Map[rollout.Group]    = layout.Specs
-	Rollouts    keyspace.Map[rollout.Rollout]  = layout.GroupRollouts
-	Baselines   keyspace.Map[Baseline]         = layout.Baselines
-	Pauses      keyspace.Map[rollout.Pause]    = layout.Pauses
-	Progress    keyspace.Map[rollout.Progress] = layout.Progress
-	Bars        keyspace.Map[project.Bars]     = layout.Bars
-	Permits     keyspace.Map[permit.Record]    = layout.NodePermits
-	Coordinator keyspace.Key[string]           = layout.Coordinator
-	FollowState keyspace.Key[gitsource.State]  = layout.FollowState
-	SecretIndex keyspace.Map[secret.Index]     = layout.SecretIndex
-	Rehearsal   keyspace.Key[RehearsalMark]    = layout.Recovery
+	Specs         keyspace.Map[rollout.Group]          = layout.Specs
+	Rollouts      keyspace.Map[rollout.Rollout]        = layout.GroupRollouts
+	Baselines     keyspace.Map[Baseline]               = layout.Baselines
+	Pauses        keyspace.Map[rollout.Pause]          = layout.Pauses
+	Progress      keyspace.Map[rollout.Progress]       = layout.Progress
+	Bars          keyspace.Map[project.Bars]           = layout.Bars
+	Permits       keyspace.Map[permit.Record]          = layout.NodePermits
+	Coordinator   keyspace.Key[string]                 = layout.Coordinator
+	FollowState   keyspace.Key[gitsource.State]        = layout.FollowState
+	SecretIndex   keyspace.Map[secret.Index]           = layout.SecretIndex
+	Secrets       keyspace.Map[secret.Secret]          = layout.SecretValues
+	BackupsAccess keyspace.Key[*project.ClusterBackup] = layout.BackupsAccess
+	Rehearsal     keyspace.Key[RehearsalMark]          = layout.Recovery
 )
 
 // A RehearsalMark is the part of a savedcluster.Recovery that keeps the controllers from acting.

@@ -116,7 +116,7 @@ func (u *autoUpdater) round(ctx context.Context, now time.Time) error {
 	u.projects = projects
 	maps.DeleteFunc(u.unconfined, func(name string, _ verdict) bool { return m.Rollouts[name].Stable.Digest == "" })
 	maps.DeleteFunc(u.looks, func(key watchedTag, _ look) bool { return m.Rollouts[key.group].Stable.Digest == "" })
-	if err := u.sweep(ctx, m, catalog.TagChecks); err != nil {
+	if err := u.sweep(ctx, m, string(catalog.TagChecks)); err != nil {
 		return err
 	}
 	return u.sweep(ctx, m, layout.ImageWarnings)
@@ -225,7 +225,7 @@ func (c tags) checkTags(ctx context.Context, name string, services []project.Ser
 		return checks, err
 	}
 	value, _ := json.Marshal(checks) // no field can fail
-	_, unstored := keys.Commit(ctx, c.store, nil, clientv3.OpPut(catalog.TagChecks+name, string(value)))
+	_, unstored := keys.Commit(ctx, c.store, nil, clientv3.OpPut(string(catalog.TagChecks.At(name)), string(value)))
 	return checks, cmp.Or(err, unstored)
 }
 

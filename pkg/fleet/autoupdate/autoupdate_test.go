@@ -55,7 +55,7 @@ func TestAFailedUpdateHasOneWarningThatOutlastsTheCoordinator(t *testing.T) {
 	}
 	checks, err := json.Marshal(map[string]catalog.TagCheck{"web": {At: now, Digest: "old", Report: notTriedAgain}})
 	require.NoError(t, err)
-	put(catalog.TagChecks+"shop", string(checks))
+	put(string(catalog.TagChecks.At("shop")), string(checks))
 	warnings := func(coordinator string, state rollout.Rollout) map[string]string {
 		put(layout.Coordinator, coordinator)
 		put(layout.GroupRollouts+"shop", records.Encode(state))

@@ -10,14 +10,14 @@ import (
 	"github.com/corebox-os/corebox/pkg/app/backup/backupset"
 	"github.com/corebox-os/corebox/pkg/app/backup/schedule"
 	"github.com/corebox-os/corebox/pkg/app/backup/transfer"
-	"github.com/corebox-os/corebox/pkg/model/layout"
+	"github.com/corebox-os/corebox/pkg/app/store/records"
 )
 
 // This file keeps two clusters out of each other's way, when one has replaced the other.
 
 // bequest returns the IDs of the snapshots that a successor of the cluster may need.
 func (b *backup) bequest(ctx context.Context) (ids []string, err error) {
-	replaced, err := schedule.ReadLineage[time.Time](ctx, b.task.Store, layout.Replaced)
+	replaced, err := schedule.ReadLineage(ctx, b.task.Store, records.Replaced)
 	if err != nil {
 		return nil, err
 	}

@@ -6,23 +6,22 @@ import (
 	"slices"
 	"time"
 
-	"go.etcd.io/etcd/api/v3/mvccpb"
-	clientv3 "go.etcd.io/etcd/client/v3"
-
 	"github.com/corebox-os/corebox/pkg/app/backup/operation"
 	"github.com/corebox-os/corebox/pkg/app/runs"
+	"github.com/corebox-os/corebox/pkg/cluster/keyspace"
 	"github.com/corebox-os/corebox/pkg/model/layout"
 	"github.com/corebox-os/corebox/pkg/model/project"
 )
 
 // The cluster's backups are all due at once. This file has the nodes of a group take turns.
 
-const (
-	// queueTTL is how many seconds a node that has died keeps its place in the queue of a repository.
-	queueTTL = 30
-	// awaitedEntry is the value of a place in that queue whose backup somebody waits for.
-	awaitedEntry = `{"awaited":true}`
-)
+// queueTTL is how many seconds a node that has died keeps its place in the queue of a repository.
+const queueTTL = 30
+
+// A place is a node's entry in that queue.
+type place struct {
+	IsAwaited bool `json:"awaited,omitempty"` // somebody waits for its backup
+}
 
 // AwaitOtherNodes returns when no other node backs up to the group's repository. restic's own locks do not cover the
 // creation of a repository, nor a check that another node's prune would fail. The caller calls leave in the end.
@@ -41,26 +40,22 @@ func (t *Task) AwaitOtherNodes(ctx context.Context, notef func(string, ...any)) 
 		defer cancel()
 		_, _ = t.Store.Revoke(brief, lease.ID) // or it expires
 	}
-	queue := layout.Locks + "backups:" + t.Group + "/"
-	key := queue + t.NodeName + "/backup" // a later operation of this node takes the place over
-	entry := "{}"
-	if t.GiveWay == nil {
-		entry = awaitedEntry
-	}
+	queue := keyspace.Map[place](layout.Locks + "backups:" + t.Group + "/")
+	name := t.NodeName + "/backup" // a later operation of this node takes the place over
 	renewals, err := t.Store.KeepAlive(alive, lease.ID)
 	if err == nil {
 		go func() { // it ends with alive
 			for range renewals {
 			}
 		}()
-		_, err = t.Store.Put(brief, key, entry, clientv3.WithLease(lease.ID))
+		err = keyspace.Commit(brief, t.Store, nil, queue.At(name).PutUnder(lease.ID, place{IsAwaited: t.GiveWay == nil}))
 	}
 	waiting := time.AfterFunc(3*time.Second, func() { notef("waiting for the backups of %s on another node", t.Group) })
 	defer waiting.Stop()
 	for err == nil {
-		var first *clientv3.GetResponse
-		first, err = t.Store.Get(ctx, queue, clientv3.WithFirstCreate()...)
-		if err == nil && (len(first.Kvs) == 0 || string(first.Kvs[0].Key) == key) {
+		var first []keyspace.Entry[place]
+		first, _, err = queue.Fetch(ctx, t.Store, keyspace.FirstCreated())
+		if err == nil && (len(first) == 0 || first[0].Name == name) {
 			if t.GiveWay != nil {
 				go t.yieldToOtherNodes(alive, queue)
 			}
@@ -73,11 +68,11 @@ func (t *Task) AwaitOtherNodes(ctx context.Context, notef func(string, ...any)) 
 }
 
 // yieldToOtherNodes ends a scheduled backup when somebody waits behind it in the queue. It returns when ctx ends.
-func (t *Task) yieldToOtherNodes(ctx context.Context, queue string) {
-	isAwaited := func(kv *mvccpb.KeyValue) bool { return string(kv.Value) == awaitedEntry }
+func (t *Task) yieldToOtherNodes(ctx context.Context, queue keyspace.Map[place]) {
+	isAwaited := func(e keyspace.Entry[place]) bool { return e.Value.IsAwaited }
 	for host := t.Host(); ctx.Err() == nil; host.Sleep(ctx, 3*time.Second) {
-		places, err := t.Store.Get(ctx, queue, clientv3.WithPrefix(), clientv3.WithSerializable())
-		if err == nil && slices.ContainsFunc(places.Kvs, isAwaited) {
+		places, _, err := queue.Fetch(ctx, t.Store, keyspace.Stale())
+		if err == nil && slices.ContainsFunc(places, isAwaited) {
 			t.GiveWay(operation.GaveWay("a backup on another node"))
 		}
 	}

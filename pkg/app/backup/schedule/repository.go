@@ -2,11 +2,9 @@ package schedule
 
 import (
 	"context"
-	"encoding/json"
 	"fmt"
 	"path"
 	"slices"
-	"strings"
 	"time"
 
 	clientv3 "go.etcd.io/etcd/client/v3"
@@ -16,19 +14,19 @@ import (
 	"github.com/corebox-os/corebox/pkg/app/backup/restic"
 	"github.com/corebox-os/corebox/pkg/app/backup/savedcluster"
 	"github.com/corebox-os/corebox/pkg/app/backup/transfer"
+	"github.com/corebox-os/corebox/pkg/app/runs"
+	"github.com/corebox-os/corebox/pkg/app/store/records"
 	"github.com/corebox-os/corebox/pkg/app/supply"
+	"github.com/corebox-os/corebox/pkg/cluster/keyspace"
 	"github.com/corebox-os/corebox/pkg/cluster/local"
-	"github.com/corebox-os/corebox/pkg/model/layout"
+	"github.com/corebox-os/corebox/pkg/cluster/registry"
 )
 
 // ReadLineage needs no quorum. It returns the zero value for a key that is missing.
-func ReadLineage[T savedcluster.Recovery | time.Time](ctx context.Context, store clientv3.KV, key string) (value T, err error) {
+func ReadLineage[T savedcluster.Recovery | time.Time](ctx context.Context, store clientv3.KV, key keyspace.Key[T]) (T, error) {
 	ctx, cancel := context.WithTimeout(ctx, 10*time.Second)
 	defer cancel()
-	reply, err := store.Get(ctx, key, clientv3.WithSerializable())
-	if err == nil && len(reply.Kvs) > 0 {
-		err = json.Unmarshal(reply.Kvs[0].Value, &value)
-	}
+	value, err := key.FetchValue(ctx, store, keyspace.Stale())
 	if err != nil {
 		return value, fmt.Errorf("cannot read %s from the store: %w", key, err)
 	}
@@ -48,26 +46,23 @@ func (t *Task) census(ctx context.Context, cluster string) (restic.Census, error
 	ctx, cancel := context.WithTimeout(ctx, 10*time.Second)
 	defer cancel()
 	c := restic.Census{Cluster: cluster}
-	recovery, err := ReadLineage[savedcluster.Recovery](ctx, t.Store, layout.Recovery)
+	recovery, err := ReadLineage(ctx, t.Store, records.Recovery)
 	if err != nil {
 		return c, err
 	}
 	for _, ancestor := range recovery.Replaces {
 		c.Replaced = append(c.Replaced, ancestor.ID)
 	}
-	members, err := t.Store.Get(ctx, layout.Nodes, clientv3.WithPrefix(), clientv3.WithKeysOnly())
+	c.Members, err = registry.Nodes.FetchNames(ctx, t.Store)
 	if err != nil {
 		return c, fmt.Errorf("cannot list the nodes: %w", err)
 	}
-	for _, kv := range members.Kvs {
-		c.Members = append(c.Members, strings.TrimPrefix(string(kv.Key), layout.Nodes))
-	}
-	records, err := t.Store.Get(ctx, layout.Runs+t.Group+".", clientv3.WithPrefix(), clientv3.WithKeysOnly())
+	names, err := runs.Records.Below(t.Group+".").FetchNames(ctx, t.Store)
 	if err != nil {
 		return c, fmt.Errorf("cannot list the last runs: %w", err)
 	}
-	for _, kv := range records.Kvs { // which end with NODE/last
-		c.Known = append(c.Known, path.Base(path.Dir(string(kv.Key))))
+	for _, name := range names { // which end with NODE/last
+		c.Known = append(c.Known, path.Base(path.Dir(name)))
 	}
 	return c, nil
 }

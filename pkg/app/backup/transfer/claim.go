@@ -7,15 +7,13 @@ import (
 
 	clientv3 "go.etcd.io/etcd/client/v3"
 
+	"github.com/corebox-os/corebox/pkg/cluster/keyspace"
 	"github.com/corebox-os/corebox/pkg/model/layout"
 )
 
-// Claims is the prefix of each ClaimKey.
-const Claims = layout.Moves
-
-// ClaimKey has a Claim, under a lease of the command that moves or restores data of a group. That command
+// Claims has a Claim by group, under a lease of the command that moves or restores data of that group. That command
 // can store its revision only while the key is there.
-func ClaimKey(group string) string { return Claims + group }
+const Claims keyspace.Map[Claim] = layout.Moves
 
 // A Claim announces data that is on its way to some nodes.
 type Claim struct {
@@ -43,9 +41,9 @@ type Handoff struct {
 
 // ClusterID returns the value of ClusterTag.
 func ClusterID(ctx context.Context, store clientv3.KV) (string, error) {
-	reply, err := store.Get(ctx, Claims, clientv3.WithSerializable()) // any key has the header
+	id, err := Claims.ClusterID(ctx, store)
 	if err != nil {
 		return "", fmt.Errorf("cannot read the cluster's ID: %w", err)
 	}
-	return fmt.Sprintf("%x", reply.Header.ClusterId), nil
+	return fmt.Sprintf("%x", id), nil
 }

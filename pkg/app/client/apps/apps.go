@@ -22,9 +22,8 @@ import (
 	"github.com/corebox-os/corebox/pkg/app/client/plan"
 	"github.com/corebox-os/corebox/pkg/app/client/run"
 	"github.com/corebox-os/corebox/pkg/cluster/local"
-	"github.com/corebox-os/corebox/pkg/control/keys"
+	"github.com/corebox-os/corebox/pkg/cluster/registry"
 	"github.com/corebox-os/corebox/pkg/control/rollout"
-	"github.com/corebox-os/corebox/pkg/model/layout"
 )
 
 // A Client serves one command, on one cluster. Set all its exported fields but Fence.
@@ -207,7 +206,7 @@ func (c *Client) reportRemoval(ctx context.Context, changes []*Change, began tim
 	}
 	brief, cancel := context.WithTimeout(ctx, 5*time.Second)
 	defer cancel()
-	if _, err := keys.Get(brief, c.Store, layout.Nodes+changes[0].facts.Intent.Node); err != nil {
+	if _, err := registry.Nodes.At(changes[0].facts.Intent.Node).Read(brief, c.Store); err != nil {
 		c.Warn("cannot tell what this has done to the applications, because the store no longer responds to this host; run 'appctl status' through another node")
 		return
 	}

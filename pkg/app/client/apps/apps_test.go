@@ -13,6 +13,7 @@ import (
 	"github.com/corebox-os/corebox/pkg/app/backup/transfer"
 	"github.com/corebox-os/corebox/pkg/app/client/plan"
 	"github.com/corebox-os/corebox/pkg/app/runs"
+	"github.com/corebox-os/corebox/pkg/cluster/keyspace"
 	"github.com/corebox-os/corebox/pkg/cluster/registry"
 	"github.com/corebox-os/corebox/pkg/control/keys"
 	"github.com/corebox-os/corebox/pkg/control/rollout"
@@ -288,11 +289,11 @@ func (w watchedKV) Txn(ctx context.Context) clientv3.Txn {
 }
 
 func TestAMoveOrARestoreStoresNothingWithoutItsClaim(t *testing.T) {
-	c, claim := newShop(t), transfer.ClaimKey("shop")
+	c, claim := newShop(t), string(transfer.Claims.At("shop"))
 	move := yes(Intent{Verb: Move, Node: "n2"})
 	move.kv = func(kv clientv3.KV) clientv3.KV {
 		return watchedKV{kv, func() {
-			value, err := keys.Get(t.Context(), c.store, claim)
+			value, err := keyspace.Key[[]byte](claim).Get(t.Context(), c.store)
 			require.NoError(t, err)
 			if strings.Contains(string(value), "handoff") { // the last write before the revision
 				c.delete(claim)

@@ -18,7 +18,7 @@ import (
 	"github.com/corebox-os/corebox/pkg/app/runs"
 	"github.com/corebox-os/corebox/pkg/app/store/records"
 	"github.com/corebox-os/corebox/pkg/base/size"
-	"github.com/corebox-os/corebox/pkg/control/keys"
+	"github.com/corebox-os/corebox/pkg/cluster/keyspace"
 	"github.com/corebox-os/corebox/pkg/model/layout"
 	"github.com/corebox-os/corebox/pkg/model/project"
 )
@@ -144,11 +144,11 @@ func (c *Client) describeBackups(ctx context.Context, setting *project.ClusterBa
 	if setting != nil && setting.PrefersHourly {
 		b.Schedule, b.Fallback = runs.Hourly, b.Schedule
 	}
-	kubernetes, err := keys.Get(ctx, c.Store, layout.KubernetesSetup+"spec")
+	kubernetes, err := keyspace.Key[[]byte](layout.KubernetesSetup+"spec").Read(ctx, c.Store)
 	if err != nil {
 		return b, err
 	}
-	b.HasKubernetes = kubernetes != nil
+	b.HasKubernetes = kubernetes.Exists()
 	isInEffect := setting == c.groups().Backups
 	all, err := c.List(ctx, "", Sized)
 	if err != nil {

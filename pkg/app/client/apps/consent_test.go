@@ -13,7 +13,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/corebox-os/corebox/pkg/app/client/plan"
-	"github.com/corebox-os/corebox/pkg/control/keys"
+	"github.com/corebox-os/corebox/pkg/cluster/keyspace"
 	"github.com/corebox-os/corebox/pkg/model/layout"
 	"github.com/corebox-os/corebox/pkg/model/project"
 )
@@ -104,7 +104,7 @@ func (c *cluster) settingBackups(to *Destination) func(*Client, bool, bool) (boo
 		c.put(layout.Backups, encode(before.Public()))
 		c.put(layout.BackupsAccess, encode(before))
 		_, err := client.SetBackups(c.t.Context(), BackupsIntent{To: to, Log: io.Discard, Show: func(Backups) error { return nil }, Yes: yes, DryRun: isDryRun})
-		after, unread := keys.Get(c.t.Context(), c.store, layout.BackupsAccess)
+		after, unread := keyspace.Key[[]byte](layout.BackupsAccess).Get(c.t.Context(), c.store)
 		require.NoError(c.t, unread)
 		return string(after) != string(encode(before)), err
 	}

@@ -5,11 +5,10 @@ import (
 	"fmt"
 	"slices"
 
-	clientv3 "go.etcd.io/etcd/client/v3"
-
 	"github.com/corebox-os/corebox/pkg/app/client/nodeapi"
 	"github.com/corebox-os/corebox/pkg/app/client/plan"
 	"github.com/corebox-os/corebox/pkg/app/store/records"
+	"github.com/corebox-os/corebox/pkg/cluster/keyspace"
 	"github.com/corebox-os/corebox/pkg/cluster/pki"
 	"github.com/corebox-os/corebox/pkg/cluster/registry"
 	"github.com/corebox-os/corebox/pkg/control/keys"
@@ -76,7 +75,7 @@ func (c *Client) Drift(ctx context.Context, groups ...string) (r DriftReport, er
 			return (group == "" || s.Name == group) && at >= 0 && s.Members[at].Standing == rollout.Current && !s.Members[at].Down
 		})
 	}
-	entries, _, err := registry.List(ctx, c.Store, clientv3.WithSerializable())
+	entries, _, err := registry.List(ctx, c.Store, keyspace.Stale())
 	if err != nil {
 		return r, err
 	}
@@ -134,8 +133,8 @@ func (c *Client) RepairDrift(ctx context.Context, group string, r DriftReport) e
 	after.Drift = slices.DeleteFunc(after.Drift, func(d NodeDrift) bool { return !after.needsTurn(d.Node, group) })
 	for _, n := range nodes {
 		isUp := slices.ContainsFunc(status.Members, func(m rollout.Member) bool { return m.Node == n.Name && m.Standing == rollout.Current && !m.Down })
-		var progress rollout.Progress
-		if err := keys.GetJSON(ctx, c.Store, layout.Progress+n.Name, &progress); err != nil {
+		progress, err := keys.Progress.At(n.Name).Get(ctx, c.Store)
+		if err != nil {
 			return err
 		}
 		if f, hasFailed := progress.Failures[group]; hasFailed {

@@ -2,19 +2,16 @@ package apps
 
 import (
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
-	"strings"
-
-	clientv3 "go.etcd.io/etcd/client/v3"
 
 	"github.com/corebox-os/corebox/pkg/app/client/nodeapi"
+	"github.com/corebox-os/corebox/pkg/app/client/run"
 	"github.com/corebox-os/corebox/pkg/cluster/keyspace"
 	"github.com/corebox-os/corebox/pkg/cluster/registry"
+	"github.com/corebox-os/corebox/pkg/control/keys"
 	"github.com/corebox-os/corebox/pkg/control/rollout"
 	"github.com/corebox-os/corebox/pkg/login/sshconfig/revocation"
-	"github.com/corebox-os/corebox/pkg/model/layout"
 	nodeplan "github.com/corebox-os/corebox/pkg/node/plan"
 )
 
@@ -52,15 +49,14 @@ func (c *Client) Logins(ctx context.Context, entries []registry.Entry, keys ...s
 func (c *Client) RevokedKeys(ctx context.Context) ([]revocation.Record, error) {
 	ctx, cancel := context.WithTimeout(ctx, keyspace.Timeout)
 	defer cancel()
-	reply, err := c.Store.Get(ctx, layout.RevokedKeys, clientv3.WithPrefix(), clientv3.WithSerializable())
+	entries, _, err := run.RevokedKeys.Fetch(ctx, c.Store, keyspace.Stale())
 	if err != nil {
 		return nil, fmt.Errorf("cannot read the revoked keys: %w", err)
 	}
 	records := []revocation.Record{}
-	for _, kv := range reply.Kvs {
-		var r revocation.Record
-		if json.Unmarshal(kv.Value, &r) == nil && r.IsRevoked { // the nodes skip a damaged record too
-			records = append(records, r)
+	for _, e := range entries {
+		if e.Value.IsRevoked { // the nodes skip a damaged record too
+			records = append(records, e.Value)
 		}
 	}
 	return records, nil
@@ -70,15 +66,13 @@ func (c *Client) RevokedKeys(ctx context.Context) ([]revocation.Record, error) {
 func (c *Client) UnfinishedGroups(ctx context.Context) (names []string, err error) {
 	ctx, cancel := context.WithTimeout(ctx, keyspace.Timeout)
 	defer cancel()
-	reply, err := c.Store.Get(ctx, layout.GroupRollouts, clientv3.WithPrefix(), clientv3.WithSerializable())
+	entries, _, err := keys.Rollouts.Fetch(ctx, c.Store, keyspace.Stale())
 	if err != nil {
 		return nil, fmt.Errorf("cannot read the rollouts: %w", err)
 	}
-	for _, kv := range reply.Kvs {
-		var r rollout.Rollout
-		hasEnded := json.Unmarshal(kv.Value, &r) == nil && (r.Phase == rollout.Done || r.Phase == rollout.Reverted)
-		if !hasEnded {
-			names = append(names, strings.TrimPrefix(string(kv.Key), layout.GroupRollouts))
+	for _, e := range entries {
+		if e.Value.Phase != rollout.Done && e.Value.Phase != rollout.Reverted {
+			names = append(names, e.Name)
 		}
 	}
 	return names, nil

@@ -17,8 +17,6 @@ import (
 	"github.com/corebox-os/corebox/pkg/app/client/succession"
 	"github.com/corebox-os/corebox/pkg/app/store/records"
 	"github.com/corebox-os/corebox/pkg/cluster/registry"
-	"github.com/corebox-os/corebox/pkg/control/keys"
-	"github.com/corebox-os/corebox/pkg/model/layout"
 	"github.com/corebox-os/corebox/pkg/model/project"
 )
 
@@ -46,7 +44,8 @@ func (c *Client) FindLost(ctx context.Context, name string, hasQuorum bool) (l L
 	if err != nil {
 		return l, err
 	}
-	if err := keys.GetJSON(ctx, store, layout.Nodes+name, &t.Present); err != nil { // the catalog's has further labels
+	t.Present, err = registry.Nodes.At(name).Get(ctx, store) // the catalog's has further labels
+	if err != nil {
 		return l, err
 	}
 	_, t.IsUp = l.groups.Live[name]

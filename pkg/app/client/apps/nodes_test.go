@@ -208,7 +208,7 @@ func (n *node) assign(ctx context.Context, group, digest string, text []byte) (a
 		if !ref.Services.Has(at) {
 			continue
 		}
-		packed, err := keys.Get(ctx, n.store, string(keys.Definition(group, e.DefinitionID)))
+		packed, err := keys.Definition(group, e.DefinitionID).Get(ctx, n.store)
 		if err != nil {
 			return next, err
 		}

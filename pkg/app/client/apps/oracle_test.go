@@ -124,7 +124,7 @@ func (o *operator) checkOverrides(r result) {
 			if revision.Number <= r.revisions[name].Latest().Number || revision.Digest == "" {
 				continue
 			}
-			text, err := keys.Get(o.t.Context(), o.store, string(keys.Document(name, revision.Digest)))
+			text, err := keys.Document(name, revision.Digest).Get(o.t.Context(), o.store)
 			require.NoError(o.t, err)
 			m, err := project.ParseManifest(text)
 			require.NoError(o.t, err)

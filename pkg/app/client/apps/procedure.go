@@ -3,7 +3,6 @@ package apps
 import (
 	"cmp"
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"slices"
@@ -15,9 +14,9 @@ import (
 	"github.com/corebox-os/corebox/pkg/app/client/run"
 	"github.com/corebox-os/corebox/pkg/app/client/succession"
 	"github.com/corebox-os/corebox/pkg/base/clock"
+	"github.com/corebox-os/corebox/pkg/cluster/keyspace"
 	"github.com/corebox-os/corebox/pkg/cluster/local"
 	"github.com/corebox-os/corebox/pkg/cluster/registry"
-	"github.com/corebox-os/corebox/pkg/control/keys"
 )
 
 // This file is the one runner for the plans of package succession. Each step can be repeated.
@@ -224,16 +223,14 @@ func (p *Procedure) noteRestored(ctx context.Context, result *succession.Result)
 }
 
 func readJournal(ctx context.Context, store clientv3.KV, key string) (succession.CommandJournal, error) {
-	j := succession.CommandJournal{Key: key}
-	reply, err := keys.Commit(ctx, store, nil, clientv3.OpGet(key))
+	e, err := keyspace.Key[succession.CommandJournal](key).Read(ctx, store)
+	j := e.Value
+	j.Key, j.Revision = key, e.Revision
 	if err != nil {
 		return j, fmt.Errorf("cannot read how far an earlier command has come: %w", err)
 	}
-	for _, kv := range reply.Responses[0].GetResponseRange().Kvs {
-		j.Revision = kv.ModRevision
-		if err := json.Unmarshal(kv.Value, &j); err != nil {
-			return j, fmt.Errorf("cannot read %s: %w", key, err)
-		}
+	if e.IsDamaged {
+		return j, fmt.Errorf("cannot read %s: %w", key, keyspace.ErrDamaged)
 	}
 	return j, nil
 }

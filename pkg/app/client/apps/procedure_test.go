@@ -10,8 +10,8 @@ import (
 	"github.com/corebox-os/corebox/pkg/app/client/plan"
 	"github.com/corebox-os/corebox/pkg/app/client/succession"
 	"github.com/corebox-os/corebox/pkg/app/store/records"
+	"github.com/corebox-os/corebox/pkg/cluster/keyspace"
 	"github.com/corebox-os/corebox/pkg/cluster/registry"
-	"github.com/corebox-os/corebox/pkg/control/keys"
 	"github.com/corebox-os/corebox/pkg/model/layout"
 	"github.com/corebox-os/corebox/pkg/model/project"
 )
@@ -19,7 +19,7 @@ import (
 // This file tests that the runner heeds its planners.
 
 func (c *cluster) has(key string) bool {
-	value, err := keys.Get(c.t.Context(), c.store, key)
+	value, err := keyspace.Key[[]byte](key).Get(c.t.Context(), c.store)
 	require.NoError(c.t, err)
 	return value != nil
 }

@@ -13,6 +13,7 @@ import (
 	"github.com/corebox-os/corebox/pkg/app/client/plan"
 	"github.com/corebox-os/corebox/pkg/app/store/judge"
 	"github.com/corebox-os/corebox/pkg/app/store/records"
+	"github.com/corebox-os/corebox/pkg/cluster/keyspace"
 	"github.com/corebox-os/corebox/pkg/cluster/registry"
 	"github.com/corebox-os/corebox/pkg/control/rollout"
 	"github.com/corebox-os/corebox/pkg/model/finding"
@@ -95,7 +96,7 @@ func FindingsOf(node registry.Entry) []finding.Finding {
 
 // NodesByService returns all nodes of a cluster, beginning with the nodes that should have a service. It needs no quorum.
 func NodesByService(ctx context.Context, store clientv3.KV, group, service string) ([]registry.Entry, error) {
-	snapshot, err := records.Snapshot(ctx, store, false, clientv3.WithSerializable())
+	snapshot, err := records.Snapshot(ctx, store, false, keyspace.Stale())
 	if err != nil {
 		return nil, err
 	}

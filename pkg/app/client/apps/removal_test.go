@@ -8,7 +8,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/corebox-os/corebox/pkg/control/keys"
+	"github.com/corebox-os/corebox/pkg/cluster/keyspace"
 	"github.com/corebox-os/corebox/pkg/model/layout"
 )
 
@@ -35,7 +35,7 @@ func TestTheCallersOwnDeadlineIsNoLostQuorum(t *testing.T) {
 	c := newShop(t)
 	expired, cancel := context.WithDeadline(t.Context(), time.Time{})
 	defer cancel()
-	_, err := keys.Get(expired, c.store, layout.Nodes+"n1")
+	_, err := keyspace.Key[[]byte](layout.Nodes+"n1").Get(expired, c.store)
 	require.ErrorIs(t, err, context.DeadlineExceeded)
 	require.NotContains(t, err.Error(), "quorum")
 }

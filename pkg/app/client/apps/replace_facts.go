@@ -11,8 +11,8 @@ import (
 	"github.com/corebox-os/corebox/pkg/app/client/nodeapi"
 	"github.com/corebox-os/corebox/pkg/app/client/succession"
 	"github.com/corebox-os/corebox/pkg/app/store/records"
+	"github.com/corebox-os/corebox/pkg/cluster/keyspace"
 	"github.com/corebox-os/corebox/pkg/cluster/registry"
-	"github.com/corebox-os/corebox/pkg/control/keys"
 	"github.com/corebox-os/corebox/pkg/control/rollout"
 	"github.com/corebox-os/corebox/pkg/model/layout"
 	"github.com/corebox-os/corebox/pkg/model/project"
@@ -87,8 +87,8 @@ func (c *Client) readNode(ctx context.Context, name string) (n succession.Node, 
 	}
 	n.Node, n.Status = records.WithFacts(entries[at].Node), entries[at].Status
 	n.Records = c.groups().Places[name]
-	agent, err := keys.Get(ctx, c.Store, layout.KubernetesAgents+name)
-	n.InKubernetes = agent != nil
+	agent, err := keyspace.Key[[]byte](layout.KubernetesAgents+name).Read(ctx, c.Store)
+	n.InKubernetes = agent.Exists()
 	return n, err
 }
 

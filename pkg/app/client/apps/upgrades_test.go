@@ -11,6 +11,7 @@ import (
 	"github.com/corebox-os/corebox/pkg/app/client/appstatus"
 	"github.com/corebox-os/corebox/pkg/app/client/catalog"
 	"github.com/corebox-os/corebox/pkg/app/client/plan"
+	"github.com/corebox-os/corebox/pkg/cluster/keyspace"
 	"github.com/corebox-os/corebox/pkg/cluster/storetest"
 	"github.com/corebox-os/corebox/pkg/control/keys"
 	"github.com/corebox-os/corebox/pkg/fleet/autoupdate"
@@ -146,14 +147,14 @@ func (c *cluster) followTags() (warnings func() string) {
 	replica := autoupdate.Replica{Name: "n1", Status: &appstatus.Reader{Store: c.store, Access: c.access, Nodes: c}, Log: storetest.Quiet()}
 	c.running.Go(func() { autoupdate.Run(c.t.Context(), replica) })
 	return func() string {
-		text, _ := keys.Get(c.t.Context(), c.store, layout.ImageWarnings+"shop") // it is asked again
+		text, _ := keyspace.Key[[]byte](layout.ImageWarnings+"shop").Get(c.t.Context(), c.store) // it is asked again
 		return string(text)
 	}
 }
 
 // ageTag lets auto-update take the new image of a service at once.
 func (c *cluster) ageTag(service string) {
-	c.put(catalog.TagChecks+"shop", encode(map[string]catalog.TagCheck{service: {Age: 24 * time.Hour}}))
+	c.put(string(catalog.TagChecks.At("shop")), encode(map[string]catalog.TagCheck{service: {Age: 24 * time.Hour}}))
 }
 
 func TestAnAutomaticUpdateOfASiteIsATransactionWithItsDatabase(t *testing.T) {
@@ -165,7 +166,7 @@ func TestAnAutomaticUpdateOfASiteIsATransactionWithItsDatabase(t *testing.T) {
 	require.Eventually(t, func() bool { return c.view().Web == want.Web }, 5*time.Minute, 100*time.Millisecond)
 	c.settle()
 	require.Equal(t, want, c.view())
-	terms, err := keys.Get(t.Context(), c.store, string(keys.Terms("shop")))
+	terms, err := keyspace.Key[[]byte](keys.Terms("shop")).Get(t.Context(), c.store)
 	require.NoError(t, err)
 	require.Contains(t, string(terms), `"transaction":{"node":"n1"`)
 	require.Empty(t, c.exposed)
@@ -203,16 +204,16 @@ func TestAnAutomaticUpdateOfDataIsATransactionAfterADay(t *testing.T) {
 	for age, want := range map[time.Duration]string{23 * time.Hour: "1", 24 * time.Hour: "moved"} {
 		t.Run(age.String(), func(t *testing.T) {
 			c := newUndeclaredShop(t)
-			c.put(catalog.TagChecks+"shop", encode(map[string]catalog.TagCheck{"db": {Age: age}, "web": {At: time.Now().Add(time.Hour)}}))
+			c.put(string(catalog.TagChecks.At("shop")), encode(map[string]catalog.TagCheck{"db": {Age: age}, "web": {At: time.Now().Add(time.Hour)}}))
 			warnings := c.followTags()
 			require.Eventually(t, func() bool {
-				text, _ := keys.Get(t.Context(), c.store, catalog.TagChecks+"shop") // it is asked again
+				text, _ := keyspace.Key[[]byte](catalog.TagChecks.At("shop")).Get(t.Context(), c.store) // it is asked again
 				return strings.Contains(string(text), `"digest":"1"`)
 			}, 5*time.Minute, 100*time.Millisecond)
 			c.settle()
 			require.Equal(t, want, c.view().DB)
 			require.Empty(t, warnings())
-			terms, err := keys.Get(t.Context(), c.store, string(keys.Terms("shop")))
+			terms, err := keyspace.Key[[]byte](keys.Terms("shop")).Get(t.Context(), c.store)
 			require.NoError(t, err)
 			require.Equal(t, want == "moved", strings.Contains(string(terms), `"transaction":{"node":"n1"`), string(terms))
 			require.Equal(t, want == "moved", len(c.snapshots) > 0)

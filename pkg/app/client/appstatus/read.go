@@ -13,6 +13,7 @@ import (
 	"github.com/corebox-os/corebox/pkg/app/store/judge"
 	"github.com/corebox-os/corebox/pkg/app/store/records"
 	"github.com/corebox-os/corebox/pkg/cluster/discovery"
+	"github.com/corebox-os/corebox/pkg/cluster/keyspace"
 	"github.com/corebox-os/corebox/pkg/cluster/local"
 	"github.com/corebox-os/corebox/pkg/cluster/pki"
 	"github.com/corebox-os/corebox/pkg/cluster/registry"
@@ -108,7 +109,7 @@ func (r *Reader) takeSnapshot(ctx context.Context) (snapshot clientv3.KV, hasQuo
 	if !local.NoQuorum(err) {
 		return snapshot, true, err
 	}
-	snapshot, err = records.Snapshot(ctx, r.Store, false, clientv3.WithSerializable())
+	snapshot, err = records.Snapshot(ctx, r.Store, false, keyspace.Stale())
 	return snapshot, false, err
 }
 

@@ -17,7 +17,7 @@ import (
 func (c *Catalog) refreshWith(ctx context.Context, applications []string) error {
 	var prefixes []string
 	for _, name := range applications {
-		prefixes = append(prefixes, string(keys.Document(name, "")))
+		prefixes = append(prefixes, string(keys.Documents(name)))
 	}
 	snapshot, err := records.SnapshotWith(ctx, c.store, prefixes)
 	if err != nil {
@@ -26,8 +26,8 @@ func (c *Catalog) refreshWith(ctx context.Context, applications []string) error 
 	if err := c.useSnapshot(ctx, snapshot); err != nil {
 		return err
 	}
-	for _, prefix := range prefixes {
-		if err := c.store.takeAll(ctx, snapshot, prefix); err != nil {
+	for _, name := range applications {
+		if err := c.store.takeAll(ctx, snapshot, keys.Documents(name)); err != nil {
 			return err
 		}
 	}
@@ -64,21 +64,21 @@ func (c *Catalog) readAhead(ctx context.Context, group string, withHistory bool)
 // their values, so they hold at any later moment.
 type Memory struct {
 	Group  string
-	values map[string][]byte
+	values map[rawKey][]byte
 }
 
 // Memory returns a copy, which other goroutines may use.
 func (c *Catalog) Memory(group string) Memory {
-	values := map[string][]byte{}
+	values := map[rawKey][]byte{}
 	for key, value := range c.store.values {
-		isDefinition := strings.HasPrefix(key, string(keys.Definition(group, ""))) && key != string(keys.Definition(group, saltID))
-		isDocument := strings.HasPrefix(key, string(keys.Document(group, ""))) && key == string(keys.Document(group, rollout.Digest(value)))
+		isDefinition := strings.HasPrefix(string(key), string(keys.Definitions(group))) && key != keys.Definition(group, saltID)
+		isDocument := strings.HasPrefix(string(key), string(keys.Documents(group))) && key == keys.Document(group, rollout.Digest(value))
 		if isDefinition || isDocument {
 			values[key] = value
 		}
 	}
 	for id, packed := range c.definitions(group).fresh {
-		values[string(keys.Definition(group, id))] = packed
+		values[keys.Definition(group, id)] = packed
 	}
 	return Memory{Group: group, values: values}
 }
@@ -93,13 +93,14 @@ func (m Memory) Prefixes() []string {
 
 // Recall spares a Catalog from OpenAt the requests for a group. Its snapshot must have the Memory's Prefixes.
 func (c *Catalog) Recall(ctx context.Context, m Memory) error {
-	terms, err := keys.Get(ctx, c.snapshot, string(keys.Terms(m.Group)))
+	key := rawKey(keys.Terms(m.Group))
+	terms, err := key.Get(ctx, c.snapshot)
 	if err != nil {
 		return err
 	}
 	maps.Copy(c.store.values, m.values)
 	if terms != nil {
-		c.store.values[string(keys.Terms(m.Group))] = terms
+		c.store.values[key] = terms
 	}
 	return nil
 }

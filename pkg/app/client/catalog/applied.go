@@ -2,12 +2,10 @@ package catalog
 
 import (
 	"context"
-	"encoding/json"
 	"slices"
 
-	clientv3 "go.etcd.io/etcd/client/v3"
-
 	"github.com/corebox-os/corebox/pkg/app/client/plan"
+	"github.com/corebox-os/corebox/pkg/cluster/keyspace"
 	"github.com/corebox-os/corebox/pkg/control/keys"
 	"github.com/corebox-os/corebox/pkg/control/rollout"
 	"github.com/corebox-os/corebox/pkg/model/project"
@@ -35,24 +33,22 @@ type Applied struct {
 	IsDisowned bool `json:"disowned,omitempty"`
 }
 
+func appliedKey(group string) keyspace.Key[*Applied] {
+	return keyspace.Key[*Applied](keys.Applied(group))
+}
+
 // Applied returns the record of a group. isOwned says that --prune may delete the group.
-func (c *Catalog) Applied(ctx context.Context, group string) (a Applied, isOwned bool, err error) {
-	value, err := c.store.get(ctx, string(keys.Applied(group)))
-	if err != nil {
-		return a, false, err
+// A damaged record counts as none: the group's deployer can write it, and must not hold up other groups.
+func (c *Catalog) Applied(ctx context.Context, group string) (_ Applied, isOwned bool, err error) {
+	a, err := c.store.getOnce(ctx, appliedKey(group))
+	if a == nil {
+		return Applied{}, false, err
 	}
-	if len(value) == 0 {
-		c.store.values[string(keys.Applied(group))] = []byte{} // so that it is not asked for again
-		return a, false, nil
-	}
-	if json.Unmarshal(value, &a) != nil { // the group's deployer can write it, and must not hold up other groups
-		return Applied{}, false, nil
-	}
-	return a, !a.IsDisowned, nil
+	return *a, !a.IsDisowned, nil
 }
 
 // originWrites keeps the record of a draft's group up to date. history is nil if the draft becomes no revision.
-func (c *Catalog) originWrites(ctx context.Context, d Draft, history []rollout.Revision) ([]clientv3.Op, error) {
+func (c *Catalog) originWrites(ctx context.Context, d Draft, history []rollout.Revision) ([]keyspace.Write, error) {
 	createsByHand := d.Declaration == nil && d.Text != nil && c.InEffect(d.Group).Digest == ""
 	hasHolds := len(d.Strategy.Hold)+len(d.follows.Strategy.Hold) > 0
 	if d.Declaration == nil && !createsByHand && !hasHolds {
@@ -75,13 +71,13 @@ func (c *Catalog) originWrites(ctx context.Context, d Draft, history []rollout.R
 	}
 	next.Hold = slices.DeleteFunc(slices.Clone(next.Hold), func(node string) bool { return !slices.Contains(d.Strategy.Hold, node) })
 	if next.IsDisowned && next.Commit.ID == "" && len(next.Hold) == 0 { // it says no more than its absence
-		return []clientv3.Op{clientv3.OpDelete(string(keys.Applied(d.Group)))}, nil
+		return []keyspace.Write{appliedKey(d.Group).Delete()}, nil
 	}
-	value, _ := json.Marshal(next) // no field can fail
-	if slices.Equal(value, c.store.values[string(keys.Applied(d.Group))]) {
+	put := appliedKey(d.Group).Put(&next)
+	if slices.Equal(put.ValueBytes(), c.store.values[keys.Applied(d.Group)]) {
 		return nil, nil
 	}
-	return []clientv3.Op{clientv3.OpPut(string(keys.Applied(d.Group)), string(value))}, nil
+	return []keyspace.Write{put}, nil
 }
 
 // takeFileOptions is TakeOptions for the options of a file, whose hold replaces only that of an earlier file.
@@ -129,7 +125,7 @@ func (a Applied) after(d Declaration, number int, history []rollout.Revision) Ap
 
 // MarkApplied records that a directory has some groups just as the cluster has them.
 func (w Writer) MarkApplied(ctx context.Context, c *Catalog, unchanged []Draft) error {
-	var all []clientv3.Op
+	var all []keyspace.Write
 	for _, d := range unchanged {
 		ops, err := c.originWrites(ctx, d, nil)
 		if err != nil {
@@ -145,11 +141,10 @@ func (w Writer) MarkApplied(ctx context.Context, c *Catalog, unchanged []Draft) 
 
 // RestoreApplied stores the record that a lost cluster has had of a group, unless the group has one.
 func (w Writer) RestoreApplied(ctx context.Context, group string, saved []byte) error {
-	var a Applied
-	if json.Unmarshal(saved, &a) != nil {
+	a, _ := appliedKey(group).Decode(saved)
+	if a == nil {
 		return nil // as in Applied
 	}
 	a.Commits, a.Hold = nil, nil // those revisions and nodes are lost
-	value, _ := json.Marshal(a)  // no field can fail
-	return w.create(ctx, "restore the commit of group "+group, string(keys.Applied(group)), string(value))
+	return w.create(ctx, "restore the commit of group "+group, appliedKey(group), a)
 }

@@ -2,14 +2,14 @@ package catalog
 
 import (
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"slices"
 
-	clientv3 "go.etcd.io/etcd/client/v3"
-
-	"github.com/corebox-os/corebox/pkg/app/backup/savedcluster"
+	"github.com/corebox-os/corebox/pkg/app/runs"
+	"github.com/corebox-os/corebox/pkg/app/store/records"
+	"github.com/corebox-os/corebox/pkg/cluster/keyspace"
+	"github.com/corebox-os/corebox/pkg/control/keys"
 	"github.com/corebox-os/corebox/pkg/model/layout"
 	"github.com/corebox-os/corebox/pkg/model/project"
 )
@@ -20,15 +20,15 @@ import (
 var ErrNoBackups = errors.New("the cluster has no destination for backups; 'appctl backups DESTINATION' gives it one")
 
 // BackupAccess returns the setting with its credentials. It needs an operator.
-func (c *Catalog) BackupAccess(ctx context.Context) (setting project.ClusterBackup, err error) {
-	value, err := c.store.get(ctx, layout.BackupsAccess)
+func (c *Catalog) BackupAccess(ctx context.Context) (project.ClusterBackup, error) {
+	setting, err := c.store.get(ctx, keys.BackupsAccess)
 	if err != nil {
-		return setting, fmt.Errorf("cannot read the cluster's setting for backups: %w", err)
+		return project.ClusterBackup{}, fmt.Errorf("cannot read the cluster's setting for backups: %w", err)
 	}
-	if json.Unmarshal(value, &setting) != nil {
-		return setting, ErrNoBackups
+	if setting == nil {
+		return project.ClusterBackup{}, ErrNoBackups
 	}
-	return setting, nil
+	return *setting, nil
 }
 
 // WithAccess prepares services for a request. It puts the backups that they inherit into their definitions, with the credentials.
@@ -52,13 +52,11 @@ func (c *Catalog) WithAccess(ctx context.Context, group string, services []proje
 
 // SetBackups stores the setting, or deletes it for nil. It fails with ErrStale if that has changed since it was read.
 func (w Writer) SetBackups(ctx context.Context, c *Catalog, setting *project.ClusterBackup) error {
-	ops := []clientv3.Op{clientv3.OpDelete(layout.Backups), clientv3.OpDelete(layout.BackupsAccess), clientv3.OpDelete(savedcluster.Records, clientv3.WithPrefix())}
+	ops := []keyspace.Write{runs.Setting.Delete(), keys.BackupsAccess.Delete(), records.SaveRecords.DeleteAll()}
 	if setting != nil {
-		public, _ := json.Marshal(setting.Public()) // no field can fail
-		whole, _ := json.Marshal(setting)           // likewise
-		ops = []clientv3.Op{clientv3.OpPut(layout.Backups, string(public)), clientv3.OpPut(layout.BackupsAccess, string(whole))}
+		ops = []keyspace.Write{runs.Setting.Put(new(setting.Public())), keys.BackupsAccess.Put(setting)}
 	}
-	if err := w.commit(ctx, "store the setting for backups", []clientv3.Cmp{c.Unchanged(layout.Backups)}, ops...); err != nil {
+	if err := w.commit(ctx, "store the setting for backups", []keyspace.Condition{c.Unchanged(layout.Backups)}, ops...); err != nil {
 		return err
 	}
 	return c.Refresh(ctx)

@@ -15,7 +15,6 @@ import (
 	"github.com/corebox-os/corebox/pkg/control/keys"
 	"github.com/corebox-os/corebox/pkg/control/rollout"
 	"github.com/corebox-os/corebox/pkg/model/advice"
-	"github.com/corebox-os/corebox/pkg/model/layout"
 	"github.com/corebox-os/corebox/pkg/model/project"
 	"github.com/corebox-os/corebox/pkg/node/config/document"
 )
@@ -51,10 +50,7 @@ type Catalog struct {
 func Open(ctx context.Context, store clientv3.KV, applets []string, applications ...string) (*Catalog, error) {
 	permission := make(chan error, 1)
 	go func() {
-		// Other roles would see no groups rather than an error, so this asks for a write that never runs.
-		never := clientv3.Compare(clientv3.Version(layout.Specs), "<", 0)
-		_, err := keys.Commit(ctx, store, []clientv3.Cmp{never}, clientv3.OpPut(layout.Specs, ""))
-		permission <- err
+		permission <- keys.Specs.CheckWritable(ctx, store) // other roles would see no groups rather than an error
 	}()
 	c := New(records.New(), store)
 	c.applets = applets
@@ -187,9 +183,9 @@ func (c *Catalog) Document(ctx context.Context, name string, r rollout.Revision)
 	if r.Digest == "" {
 		return nil, nil
 	}
-	key := string(keys.Document(name, r.Digest))
+	key := keys.Document(name, r.Digest)
 	if len(r.Services) > 0 && c.store.values[key] == nil { // manifests are small, and a plan looks at the whole history
-		if err := c.store.getAll(ctx, string(keys.Document(name, ""))); err != nil {
+		if err := c.store.getAll(ctx, keys.Documents(name)); err != nil {
 			return nil, err
 		}
 	}

@@ -2,18 +2,13 @@ package catalog
 
 import (
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"slices"
 	"strings"
 
-	clientv3 "go.etcd.io/etcd/client/v3"
-
-	"github.com/corebox-os/corebox/pkg/cluster/secret"
 	"github.com/corebox-os/corebox/pkg/control/keys"
 	"github.com/corebox-os/corebox/pkg/control/rollout"
-	"github.com/corebox-os/corebox/pkg/model/layout"
 	"github.com/corebox-os/corebox/pkg/model/project"
 )
 
@@ -37,18 +32,17 @@ func (c *Catalog) addCheckout(ctx context.Context, request *project.LoadRequest,
 }
 
 func (c *Catalog) secretsOfVariables(ctx context.Context, group string) (map[string][]byte, error) {
-	prefix := layout.SecretValues + project.VariablesSecret(group, "")
-	reply, err := keys.Commit(ctx, c.store, nil, clientv3.OpGet(prefix, clientv3.WithPrefix()))
+	secrets := keys.Secrets.Below(project.VariablesSecret(group, ""))
+	entries, _, err := secrets.Entries(ctx, c.store)
 	if err != nil {
 		return nil, err
 	}
 	values := map[string][]byte{}
-	for _, kv := range reply.Responses[0].GetResponseRange().Kvs {
-		var s secret.Secret
-		if json.Unmarshal(kv.Value, &s) != nil { // json's error may quote the value
-			return nil, fmt.Errorf("%s is damaged", kv.Key)
+	for _, e := range entries {
+		if e.IsDamaged {
+			return nil, fmt.Errorf("%s is damaged", secrets.At(e.Name))
 		}
-		values[s.Name] = s.Value
+		values[e.Value.Name] = e.Value.Value
 	}
 	return values, nil
 }
@@ -102,7 +96,7 @@ func (c *Catalog) FollowedSecrets(ctx context.Context, group string) (existing [
 		if err != nil {
 			return nil, fmt.Errorf("cannot tell whether the secret %s exists: %w", name, err)
 		}
-		if index != nil {
+		if index.Exists() {
 			existing = append(existing, name)
 		}
 	}

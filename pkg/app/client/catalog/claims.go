@@ -3,7 +3,6 @@ package catalog
 import (
 	"context"
 	"crypto/rand"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"strconv"
@@ -16,7 +15,6 @@ import (
 	"github.com/corebox-os/corebox/pkg/app/backup/transfer"
 	"github.com/corebox-os/corebox/pkg/base/clock"
 	"github.com/corebox-os/corebox/pkg/cluster/keyspace"
-	"github.com/corebox-os/corebox/pkg/control/keys"
 )
 
 // A revision says which node owns a service's data. A command that brings the data to another node
@@ -32,7 +30,7 @@ var errClaimLost = errors.New("another command has given this one up, or it was 
 type HeldClaim struct {
 	transfer.Claim
 	store    clientv3.KV
-	key      string
+	key      keyspace.Key[transfer.Claim]
 	revision int64 // of the store, when the key was last written
 }
 
@@ -56,7 +54,7 @@ func (w Writer) WithClaim(ctx context.Context, c *Catalog, store *clientv3.Clien
 			}
 		}
 	}
-	claim := &HeldClaim{Claim: value, store: w.Store, key: transfer.ClaimKey(group)}
+	claim := &HeldClaim{Claim: value, store: w.Store, key: transfer.Claims.At(group)}
 	return keyspace.WithLease(ctx, store, claimTTL, func(lease clientv3.LeaseID) error {
 		if err := c.take(ctx, group, claim, lease); err != nil {
 			return err
@@ -83,8 +81,7 @@ func (w Writer) WithClaim(ctx context.Context, c *Catalog, store *clientv3.Clien
 // take waits for the claim of a command that has died.
 func (c *Catalog) take(ctx context.Context, group string, claim *HeldClaim, lease clientv3.LeaseID) error {
 	for began := time.Now(); time.Since(began) < claimTTL+5*time.Second; clock.Sleep(ctx, time.Second) {
-		isWritten, err := claim.write(ctx, clientv3.WithLease(lease))
-		if isWritten || err != nil {
+		if err := claim.write(ctx, claim.key.PutUnder(lease, claim.Claim)); !errors.Is(err, keyspace.ErrConflict) {
 			return err
 		}
 	}
@@ -106,41 +103,36 @@ func (c *Catalog) DescribeClaim(group string) string {
 // EndClaim gives up another command's move or restore. That command notices within seconds, and the old node starts
 // the services again. A deployer cannot end a claim, but its revision makes the other command's revision stale.
 func (w Writer) EndClaim(ctx context.Context, c *Catalog, store clientv3.Lease, group string) error {
-	reply, err := keys.Commit(ctx, w.Store, nil, clientv3.OpGet(transfer.ClaimKey(group)))
-	if err != nil || c.IsDeployer() {
+	present, err := transfer.Claims.At(group).Read(ctx, w.Store)
+	if err != nil || c.IsDeployer() || !present.Exists() {
 		return err
 	}
-	for _, kv := range reply.Responses[0].GetResponseRange().Kvs {
-		var present transfer.Claim
-		if json.Unmarshal(kv.Value, &present) != nil || present.ID != c.Claims[group].ID { // not the claim that the plan has shown
-			return ErrStale
-		}
-		if _, err := store.Revoke(ctx, clientv3.LeaseID(kv.Lease)); err != nil && !errors.Is(err, rpctypes.ErrLeaseNotFound) {
-			return fmt.Errorf("cannot give up %s: %w", present, err)
-		}
+	if present.IsDamaged || present.Value.ID != c.Claims[group].ID { // not the claim that the plan has shown
+		return ErrStale
+	}
+	if _, err := store.Revoke(ctx, present.Lease); err != nil && !errors.Is(err, rpctypes.ErrLeaseNotFound) {
+		return fmt.Errorf("cannot give up %s: %w", present.Value, err)
 	}
 	return nil
 }
 
 // Condition holds while the claim is there. Give it to Set.
-func (c *HeldClaim) Condition() clientv3.Cmp { return keys.Unchanged(c.key, c.revision) }
+func (c *HeldClaim) Condition() keyspace.Condition { return c.key.Unchanged(c.revision) }
 
 // HandOff tells the coordinator that a move has copied everything.
 func (c *HeldClaim) HandOff(ctx context.Context, h transfer.Handoff) error {
 	c.Handoff = h
-	isWritten, err := c.write(ctx, clientv3.WithIgnoreLease())
-	if err == nil && !isWritten {
+	err := c.write(ctx, c.key.Replace(c.Claim))
+	if errors.Is(err, keyspace.ErrConflict) {
 		return errClaimLost
 	}
 	return err
 }
 
-func (c *HeldClaim) write(ctx context.Context, lease clientv3.OpOption) (isWritten bool, err error) {
-	value, _ := json.Marshal(c.Claim) // strings always encode
-	reply, err := keys.Commit(ctx, c.store, []clientv3.Cmp{c.Condition()}, clientv3.OpPut(c.key, string(value), lease))
-	if err != nil || !reply.Succeeded {
-		return false, err
+func (c *HeldClaim) write(ctx context.Context, put keyspace.Write) error {
+	revision, err := keyspace.CommitAt(ctx, c.store, []keyspace.Condition{c.Condition()}, put)
+	if err == nil {
+		c.revision = revision
 	}
-	c.revision = reply.Header.Revision
-	return true, nil
+	return err
 }

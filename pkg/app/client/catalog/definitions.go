@@ -53,8 +53,8 @@ func (p *definitions) loadSalt(ctx context.Context) error {
 	if p.salt != nil {
 		return nil
 	}
-	key := string(keys.Definition(p.group, saltID))
-	if err := p.store.getAll(ctx, string(keys.Document(p.group, "")), key); err != nil { // a plan needs the documents next
+	key := keys.Definition(p.group, saltID)
+	if err := p.store.getAll(ctx, keys.Documents(p.group), key); err != nil { // a plan needs the documents next
 		return fmt.Errorf("cannot read group %s: %w", p.group, err)
 	}
 	p.salt = p.store.values[key]
@@ -181,7 +181,7 @@ func (p *definitions) read(ctx context.Context, id string) ([]byte, error) {
 	if packed := p.fresh[id]; packed != nil {
 		return packed, nil
 	}
-	packed, err := p.store.get(ctx, string(keys.Definition(p.group, id)))
+	packed, err := p.store.get(ctx, keys.Definition(p.group, id))
 	if err == nil && packed == nil {
 		err = fmt.Errorf("the store lacks a part of %s; deploy it from its Compose file again", p.group)
 	}
@@ -190,10 +190,10 @@ func (p *definitions) read(ctx context.Context, id string) ([]byte, error) {
 
 // fetch reads some definitions together, so that read needs no request.
 func (p *definitions) fetch(ctx context.Context, ids []string) error {
-	var wanted []string
+	var wanted []rawKey
 	for _, id := range ids {
 		if p.fresh[id] == nil {
-			wanted = append(wanted, string(keys.Definition(p.group, id)))
+			wanted = append(wanted, keys.Definition(p.group, id))
 		}
 	}
 	return p.store.getEach(ctx, wanted...)

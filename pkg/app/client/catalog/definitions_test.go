@@ -6,8 +6,8 @@ import (
 	"testing"
 
 	"github.com/stretchr/testify/require"
-	clientv3 "go.etcd.io/etcd/client/v3"
 
+	"github.com/corebox-os/corebox/pkg/cluster/keyspace"
 	"github.com/corebox-os/corebox/pkg/control/keys"
 	"github.com/corebox-os/corebox/pkg/model/layout"
 	"github.com/corebox-os/corebox/pkg/model/project"
@@ -73,16 +73,16 @@ func TestOnlyUnusedDefinitionsAreDeleted(t *testing.T) {
 	for _, name := range []string{"first", "second"} {
 		f.must(f.setProject(project.Service{Name: name}))
 	}
-	if value, err := keys.Get(t.Context(), f.store, string(keys.Definition("shop", "unused"))); value != nil || err != nil {
+	if value, err := keys.Definition("shop", "unused").Get(t.Context(), f.store); value != nil || err != nil {
 		t.Errorf("a new revision leaves an unused part: %v", err)
 	}
 	f.put(string(keys.Definition("shop", "the last write")), "x")
 	c := f.open()
 	sweep := func(meanwhile func()) {
-		listed, err := f.store.Get(t.Context(), string(keys.Definition("shop", "")), clientv3.WithPrefix())
+		listed, _, err := keys.Definitions("shop").Entries(t.Context(), f.store)
 		f.must(err)
 		meanwhile()
-		f.must(Writer{Store: f.store}.sweepDefinitions(t.Context(), c, "shop", c.Groups["shop"].Revisions, listed.Kvs))
+		f.must(Writer{Store: f.store}.sweepDefinitions(t.Context(), c, "shop", c.Groups["shop"].Revisions, listed))
 	}
 	anotherOperatorWrites := func() { f.put(string(keys.Definition("shop", "of another operator")), "x") }
 	sweep(anotherOperatorWrites)
@@ -95,7 +95,7 @@ func TestOnlyUnusedDefinitionsAreDeleted(t *testing.T) {
 		want[string(keys.Definition("shop", m.Source))], want[string(keys.Definition("shop", m.Services[0].DefinitionID))] = true, true
 	}
 	for key, kept := range want {
-		if value, err := keys.Get(t.Context(), f.store, key); err != nil || (value != nil) != kept {
+		if value, err := keyspace.Key[[]byte](key).Get(t.Context(), f.store); err != nil || (value != nil) != kept {
 			t.Errorf("%s: want kept %t, %v", key, kept, err)
 		}
 	}

@@ -150,9 +150,9 @@ func relativeTo(dir string, paths map[string]string) map[string]string {
 
 // readApplied gets the records of all groups in one request.
 func (c *Catalog) readApplied(ctx context.Context) error {
-	var wanted []string
+	var wanted []rawKey
 	for name := range c.Groups {
-		wanted = append(wanted, string(keys.Applied(name)))
+		wanted = append(wanted, keys.Applied(name))
 	}
 	return c.store.getEach(ctx, wanted...)
 }

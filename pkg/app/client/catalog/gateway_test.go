@@ -14,8 +14,8 @@ import (
 	"google.golang.org/grpc"
 
 	"github.com/corebox-os/corebox/pkg/app/store/gateway"
-	"github.com/corebox-os/corebox/pkg/app/store/records"
 	"github.com/corebox-os/corebox/pkg/cluster/events"
+	"github.com/corebox-os/corebox/pkg/cluster/keyspace"
 	"github.com/corebox-os/corebox/pkg/control/keys"
 	"github.com/corebox-os/corebox/pkg/control/rollout"
 	"github.com/corebox-os/corebox/pkg/model/errcode"
@@ -44,12 +44,12 @@ func TestWhatADeployerMayWrite(t *testing.T) {
 		added := old
 		added.Number, added.Author = 2, "ci"
 		edit(&old, &added)
-		return put(layout.Specs+name, records.Encode(rollout.Group{Revisions: []rollout.Revision{old, added}}))
+		return put(layout.Specs+name, encode(rollout.Group{Revisions: []rollout.Revision{old, added}}))
 	}
 	then := func(ops ...*pb.RequestOp) *pb.TxnRequest { return &pb.TxnRequest{Success: ops} }
 	valid := spec("web", func(_, _ *rollout.Revision) {})
 	history := func(all ...rollout.Revision) *pb.RequestOp {
-		return put(layout.Specs+"web", records.Encode(rollout.Group{Revisions: all}))
+		return put(layout.Specs+"web", encode(rollout.Group{Revisions: all}))
 	}
 	first := f.open().Groups["web"].Latest()
 	added := first
@@ -67,9 +67,9 @@ func TestWhatADeployerMayWrite(t *testing.T) {
 		"a longer history":        then(history(first, first, added)),
 		"an unknown field":        then(put(layout.Specs+"web", `{"later":1,`+string(valid.GetRequestPut().Value[1:]))),
 		"an unknown setting":      then(spec("web", func(_, added *rollout.Revision) { added.Unknown = []byte(`{"later":1}`) })),
-		"a lease":                 then(&pb.RequestOp{Request: &pb.RequestOp_RequestPut{RequestPut: &pb.PutRequest{Key: []byte(string(keys.Definition("web", "x"))), Lease: 1}}}),
-		"an ignored value":        then(&pb.RequestOp{Request: &pb.RequestOp_RequestPut{RequestPut: &pb.PutRequest{Key: []byte(string(keys.Definition("web", "x"))), IgnoreValue: true}}}),
-		"no revision":             then(put(layout.Specs+"web", records.Encode(rollout.Group{}))),
+		"a lease":                 then(&pb.RequestOp{Request: &pb.RequestOp_RequestPut{RequestPut: &pb.PutRequest{Key: []byte(keys.Definition("web", "x")), Lease: 1}}}),
+		"an ignored value":        then(&pb.RequestOp{Request: &pb.RequestOp_RequestPut{RequestPut: &pb.PutRequest{Key: []byte(keys.Definition("web", "x")), IgnoreValue: true}}}),
+		"no revision":             then(put(layout.Specs+"web", encode(rollout.Group{}))),
 		"erasing its group":       then(remove(layout.Specs + "web")),
 		"a revision in the else":  {Failure: []*pb.RequestOp{valid}},
 		"another's document":      then(put(string(keys.Document("web2", "x")), "")),
@@ -152,7 +152,7 @@ func TestADeployerMayCompareItsKeysAndProbeButNotWriteTheSpecs(t *testing.T) {
 	f.put(string(keys.Definition("web", "other")), "part") // unlike CarryOut, this waits for the store
 	who := gateway.Deployer{Name: "ci", Groups: []string{"web"}, Store: f.store}
 	reply, err := who.CarryOut(t.Context(), &pb.TxnRequest{
-		Compare: []*pb.Compare{{Key: []byte(string(keys.Definition("web", "x")))}, {Key: []byte(layout.Specs + "other")}},
+		Compare: []*pb.Compare{{Key: []byte(keys.Definition("web", "x"))}, {Key: []byte(layout.Specs + "other")}},
 		Success: []*pb.RequestOp{{Request: &pb.RequestOp_RequestPut{RequestPut: &pb.PutRequest{Key: []byte(layout.Specs), Value: []byte("probe")}}}},
 	})
 	require.NoError(t, err)
@@ -195,9 +195,9 @@ func (kv *gatewayKV) Txn(ctx context.Context, request *pb.TxnRequest, _ ...grpc.
 func TestADeployerReadsMoreDefinitionsThanOneResponseHolds(t *testing.T) {
 	f := newFleet(t, 0)
 	replica := &gatewayKV{who: gateway.Deployer{Name: "ci", Groups: []string{"shop"}, Store: f.store}}
-	var wanted []string
+	var wanted []rawKey
 	for _, id := range []string{"a", "b", "c", "d", "e"} {
-		wanted = append(wanted, string(keys.Definition("shop", id)))
+		wanted = append(wanted, keys.Definition("shop", id))
 		f.put(string(keys.Definition("shop", id)), strings.Repeat(id, project.MaxDefinitionBytes))
 	}
 	m := newMemo(clientv3.NewKVFromKVClient(replica, nil))
@@ -208,7 +208,7 @@ func TestADeployerReadsMoreDefinitionsThanOneResponseHolds(t *testing.T) {
 	}
 
 	replica.requests = 0
-	require.ErrorContains(t, m.getEach(t.Context(), string(keys.Definition("other", "a")), string(keys.Definition("other", "b"))), "permission denied")
+	require.ErrorContains(t, m.getEach(t.Context(), keys.Definition("other", "a"), keys.Definition("other", "b")), "permission denied")
 	require.Equal(t, 1, replica.requests, "a request that has failed for another reason is not repeated")
 }
 
@@ -217,7 +217,7 @@ func TestADeployersChangeOfOptionsIsAnEventThatHasEnded(t *testing.T) {
 	f.expect("web", "", file("/etc/web", "1"), "revision 1 is on 1 of 1 nodes")
 	group := f.open().Groups["web"]
 	group.Revisions[0].Strategy.Parallel++
-	put := &pb.PutRequest{Key: []byte(layout.Specs + "web"), Value: []byte(records.Encode(group))}
+	put := &pb.PutRequest{Key: []byte(layout.Specs + "web"), Value: []byte(encode(group))}
 	who := gateway.Deployer{Name: "ci", Groups: []string{"web"}, Store: f.store}
 	reply, err := who.CarryOut(t.Context(), &pb.TxnRequest{Success: []*pb.RequestOp{{Request: &pb.RequestOp_RequestPut{RequestPut: put}}}})
 	require.NoError(t, err)
@@ -226,3 +226,6 @@ func TestADeployersChangeOfOptionsIsAnEventThatHasEnded(t *testing.T) {
 	require.Equal(t, "ci ok", all[0].Author+" "+string(all[0].Result))
 	require.Contains(t, all[0].Detail, "options of revision 1")
 }
+
+// encode returns a value as the store has it.
+func encode[T any](value T) string { return string(keyspace.Key[T]("").Put(value).ValueBytes()) }

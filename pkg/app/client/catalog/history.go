@@ -2,7 +2,6 @@ package catalog
 
 import (
 	"context"
-	"encoding/json"
 	"fmt"
 	"maps"
 	"slices"
@@ -146,15 +145,10 @@ func (c *Catalog) Restored(ctx context.Context, group string) (services []string
 
 // causes returns the recorded causes, by revision.
 func (c *Catalog) causes(ctx context.Context, group string) map[int]project.Cause {
-	var terms project.Terms
 	if _, exists := c.Groups[group]; !exists {
 		return nil
 	}
-	value, err := c.store.get(ctx, string(keys.Terms(group))) // Err has a failure
-	if err == nil && value == nil {
-		c.store.values[string(keys.Terms(group))] = []byte{} // an earlier release has stored none
-	}
-	_ = json.Unmarshal(value, &terms) // likewise
+	terms, _ := c.store.getOnce(ctx, keys.Terms(group)) // Err has a failure
 	return terms.Causes
 }
 

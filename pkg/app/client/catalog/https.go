@@ -149,16 +149,15 @@ func (c *Catalog) checkCertificate(ctx context.Context, route project.Route, pro
 
 // secretOfProxies fails unless the proxies get a secret. It returns no value to a deployer, for whom only the proxy can check it.
 func (c *Catalog) secretOfProxies(ctx context.Context, name string, proxies []string) ([]byte, error) {
-	value, err := c.secretIndex(ctx, name)
+	index, err := c.secretIndex(ctx, name)
 	if err != nil {
 		return nil, err
 	}
-	var index secret.Index
-	if json.Unmarshal(value, &index) != nil {
+	if !index.Exists() || index.IsDamaged {
 		return nil, errors.New("the cluster does not have it; create it with 'nodectl secret set'")
 	}
 	for _, node := range proxies {
-		if !secret.Earns(c.Nodes[node], index.Selector) {
+		if !secret.Earns(c.Nodes[node], index.Value.Selector) {
 			return nil, fmt.Errorf("the proxy on %s does not get it; change its selector with 'nodectl secret set --keep-value'", node)
 		}
 	}

@@ -9,7 +9,6 @@ import (
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 
 	"github.com/corebox-os/corebox/pkg/app/store/gateway"
-	"github.com/corebox-os/corebox/pkg/app/store/records"
 	"github.com/corebox-os/corebox/pkg/control/rollout"
 	"github.com/corebox-os/corebox/pkg/model/layout"
 	"github.com/corebox-os/corebox/pkg/model/project"
@@ -25,12 +24,12 @@ func TestAReplicaGivesADeployerOnlyFreeNames(t *testing.T) {
 		return r
 	}
 	blog := []rollout.Revision{revision(1, "former.test"), revision(2, "stable.test"), revision(3, "rolling.test"), revision(4, "pending.test")}
-	f.put(layout.Specs+"blog", records.Encode(rollout.Group{Revisions: blog}))
-	f.put(layout.GroupRollouts+"blog", records.Encode(rollout.Rollout{Stable: blog[1], Target: blog[2], Phase: rollout.Rolling}))
+	f.put(layout.Specs+"blog", encode(rollout.Group{Revisions: blog}))
+	f.put(layout.GroupRollouts+"blog", encode(rollout.Rollout{Stable: blog[1], Target: blog[2], Phase: rollout.Rolling}))
 	first := revision(1, "own.test")
-	f.put(layout.Specs+"site", records.Encode(rollout.Group{Revisions: []rollout.Revision{first}}))
+	f.put(layout.Specs+"site", encode(rollout.Group{Revisions: []rollout.Revision{first}}))
 	set := func(host string) (*pb.TxnResponse, error) {
-		put := &pb.PutRequest{Key: []byte(layout.Specs + "site"), Value: []byte(records.Encode(rollout.Group{Revisions: []rollout.Revision{first, revision(2, "own.test", host)}}))}
+		put := &pb.PutRequest{Key: []byte(layout.Specs + "site"), Value: []byte(encode(rollout.Group{Revisions: []rollout.Revision{first, revision(2, "own.test", host)}}))}
 		who := gateway.Deployer{Name: "ci", Groups: []string{"site"}, Store: f.store}
 		return who.CarryOut(t.Context(), &pb.TxnRequest{Success: []*pb.RequestOp{{Request: &pb.RequestOp_RequestPut{RequestPut: put}}}})
 	}
@@ -38,7 +37,7 @@ func TestAReplicaGivesADeployerOnlyFreeNames(t *testing.T) {
 		_, err := set(host)
 		require.ErrorAs(t, err, new(gateway.Denial), host)
 	}
-	f.put(layout.GroupRollouts+"blog", records.Encode(rollout.Rollout{Stable: blog[1], Target: blog[2], Phase: rollout.Reverting}))
+	f.put(layout.GroupRollouts+"blog", encode(rollout.Rollout{Stable: blog[1], Target: blog[2], Phase: rollout.Reverting}))
 	_, err := set("rolling.test")
 	require.ErrorContains(t, err, "belongs to blog")
 	var many []project.Route

@@ -5,37 +5,51 @@ import (
 	"context"
 	"errors"
 	"slices"
+	"time"
 
 	clientv3 "go.etcd.io/etcd/client/v3"
 
-	"github.com/corebox-os/corebox/pkg/control/keys"
+	"github.com/corebox-os/corebox/pkg/cluster/keyspace"
 	"github.com/corebox-os/corebox/pkg/model/errcode"
 )
+
+// A rawKey is a key whose value is not decoded.
+type rawKey = keyspace.Key[[]byte]
 
 // A memo reads documents and definitions only once. Their keys are digests of their values, so they never go stale.
 type memo struct {
 	clientv3.KV
-	values   map[string][]byte
-	prefixes []string // whose keys have been read
-	failure  error    // the first
+	values   map[rawKey][]byte
+	prefixes []keyspace.Map[[]byte] // whose keys have been read
+	failure  error                  // the first
 }
 
 func newMemo(store clientv3.KV) *memo {
-	return &memo{KV: store, values: map[string][]byte{}}
+	return &memo{KV: store, values: map[rawKey][]byte{}}
 }
 
 // maxOps is below the store's limit for a transaction.
 const maxOps = 100
 
-// get returns nil for a key that does not exist.
-func (m *memo) get(ctx context.Context, key string) ([]byte, error) {
-	err := m.getEach(ctx, key)
-	return m.values[key], err
+// get returns the zero value for a key that is absent or damaged.
+func (m *memo) get[T any](ctx context.Context, key keyspace.Key[T]) (T, error) {
+	err := m.getEach(ctx, rawKey(key))
+	value, _ := key.Decode(m.values[rawKey(key)])
+	return value, err
+}
+
+// getOnce is get that also remembers that a key is absent.
+func (m *memo) getOnce[T any](ctx context.Context, key keyspace.Key[T]) (T, error) {
+	value, err := m.get(ctx, key)
+	if err == nil && m.values[rawKey(key)] == nil {
+		m.values[rawKey(key)] = []byte{}
+	}
+	return value, err
 }
 
 // getEach reads the wanted keys that it lacks, many in one request.
-func (m *memo) getEach(ctx context.Context, wanted ...string) error {
-	for some := range slices.Chunk(m.readsOf(wanted), maxOps) {
+func (m *memo) getEach(ctx context.Context, wanted ...rawKey) error {
+	for some := range slices.Chunk(m.lacking(wanted), maxOps) {
 		if err := m.read(ctx, some); err != nil {
 			return err
 		}
@@ -44,11 +58,11 @@ func (m *memo) getEach(ctx context.Context, wanted ...string) error {
 }
 
 // getAll reads the keys below a prefix, and a few others, in one request.
-func (m *memo) getAll(ctx context.Context, prefix string, others ...string) error {
+func (m *memo) getAll(ctx context.Context, prefix keyspace.Map[[]byte], others ...rawKey) error {
 	if slices.Contains(m.prefixes, prefix) {
 		return m.getEach(ctx, others...)
 	}
-	if err := m.read(ctx, append(m.readsOf(others), clientv3.OpGet(prefix, clientv3.WithPrefix()))); err != nil {
+	if err := m.read(ctx, append(m.lacking(others), prefix.Range())); err != nil {
 		return err
 	}
 	m.prefixes = append(m.prefixes, prefix)
@@ -56,43 +70,46 @@ func (m *memo) getAll(ctx context.Context, prefix string, others ...string) erro
 }
 
 // takeAll is getAll from a snapshot that has the prefix, and so makes no request.
-func (m *memo) takeAll(ctx context.Context, snapshot clientv3.KV, prefix string) error {
-	reply, err := snapshot.Get(ctx, prefix, clientv3.WithPrefix())
+func (m *memo) takeAll(ctx context.Context, snapshot clientv3.KV, prefix keyspace.Map[[]byte]) error {
+	found, err := prefix.List(ctx, snapshot)
 	if err != nil {
 		return err
 	}
-	for _, kv := range reply.Kvs {
-		m.values[string(kv.Key)] = kv.Value
-	}
+	m.add(prefix, found)
 	m.prefixes = append(m.prefixes, prefix)
 	return nil
 }
 
-func (m *memo) readsOf(wanted []string) (ops []clientv3.Op) {
-	for _, key := range slices.Compact(slices.Sorted(slices.Values(wanted))) {
-		if m.values[key] == nil {
-			ops = append(ops, clientv3.OpGet(key))
-		}
+func (m *memo) add(prefix keyspace.Map[[]byte], found map[string][]byte) {
+	for name, value := range found {
+		m.values[prefix.At(name)] = value
 	}
-	return ops
 }
 
-func (m *memo) read(ctx context.Context, ops []clientv3.Op) error {
-	reply, err := keys.ReadLarge(ctx, m.KV, ops...)
-	if half := len(ops) / 2; half > 0 && errors.Is(err, errcode.TooLarge) {
-		if err := m.read(ctx, ops[:half]); err != nil {
+func (m *memo) lacking(wanted []rawKey) (ranges []keyspace.Range) {
+	for _, key := range slices.Compact(slices.Sorted(slices.Values(wanted))) {
+		if m.values[key] == nil {
+			ranges = append(ranges, key.Range())
+		}
+	}
+	return ranges
+}
+
+// read allows for a slow link, because each value may have a megabyte.
+func (m *memo) read(ctx context.Context, ranges []keyspace.Range) error {
+	const perValue = 2 * time.Second
+	const root keyspace.Map[[]byte] = "/"
+	var found map[string][]byte
+	c := keyspace.NewCopy(root.Into(&found))
+	c.Ranges, c.Timeout = ranges, keyspace.Timeout+time.Duration(len(ranges)-1)*perValue
+	err := c.Load(ctx, m.KV)
+	if half := len(ranges) / 2; half > 0 && errors.Is(err, errcode.TooLarge) {
+		if err := m.read(ctx, ranges[:half]); err != nil {
 			return err
 		}
-		return m.read(ctx, ops[half:])
+		return m.read(ctx, ranges[half:])
 	}
-	if err != nil {
-		m.failure = cmp.Or(m.failure, err)
-		return err
-	}
-	for _, response := range reply.Responses {
-		for _, kv := range response.GetResponseRange().Kvs {
-			m.values[string(kv.Key)] = kv.Value
-		}
-	}
-	return nil
+	m.failure = cmp.Or(m.failure, err)
+	m.add(root, found)
+	return err
 }

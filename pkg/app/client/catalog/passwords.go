@@ -6,9 +6,9 @@ import (
 	"reflect"
 	"slices"
 
-	clientv3 "go.etcd.io/etcd/client/v3"
 	"golang.org/x/crypto/bcrypt"
 
+	"github.com/corebox-os/corebox/pkg/cluster/keyspace"
 	"github.com/corebox-os/corebox/pkg/control/keys"
 	"github.com/corebox-os/corebox/pkg/control/rollout"
 	"github.com/corebox-os/corebox/pkg/model/project"
@@ -74,11 +74,11 @@ func (c *Catalog) checkProxiesFor(ctx context.Context, route project.Route, prox
 
 // passwordWrites returns the operations that store the hashes of a draft, and delete the hashes that only forgotten revisions have had.
 // A hash has a random salt, so it is no part of a revision.
-func (c *Catalog) passwordWrites(ctx context.Context, d Draft, all, kept []rollout.Revision) (ops []clientv3.Op, err error) {
+func (c *Catalog) passwordWrites(ctx context.Context, d Draft, all, kept []rollout.Revision) (ops []keyspace.Write, err error) {
 	needed := passwordIDs(kept)
 	for _, id := range passwordIDs(all) {
 		if !slices.Contains(needed, id) {
-			ops = append(ops, clientv3.OpDelete(string(keys.Password(d.Group, id))))
+			ops = append(ops, keys.Password(d.Group, id).Delete())
 		}
 	}
 	if !slices.ContainsFunc(d.Routes, project.Route.IsLocked) {
@@ -99,7 +99,7 @@ func (c *Catalog) passwordWrites(ctx context.Context, d Draft, all, kept []rollo
 		if err != nil {
 			return nil, fmt.Errorf("cannot hash the password of a site: %w", err)
 		}
-		ops = append(ops, clientv3.OpPut(string(keys.Password(d.Group, id)), string(hash)))
+		ops = append(ops, keys.Password(d.Group, id).Put(string(hash)))
 	}
 	return ops, nil
 }

@@ -2,19 +2,15 @@ package catalog
 
 import (
 	"context"
-	"encoding/json"
 	"fmt"
 	"maps"
 	"slices"
-	"strings"
-
-	clientv3 "go.etcd.io/etcd/client/v3"
 
 	"github.com/corebox-os/corebox/pkg/app/store/placement"
+	"github.com/corebox-os/corebox/pkg/cluster/keyspace"
 	"github.com/corebox-os/corebox/pkg/cluster/secret"
 	"github.com/corebox-os/corebox/pkg/control/keys"
 	"github.com/corebox-os/corebox/pkg/control/rollout"
-	"github.com/corebox-os/corebox/pkg/model/layout"
 	"github.com/corebox-os/corebox/pkg/model/project"
 )
 
@@ -147,24 +143,24 @@ func (c *Catalog) pastDataNodes(ctx context.Context, name string) (dataNodes map
 	return dataNodes, c.asTheyRun(ctx, name, last), nil
 }
 
-// secretIndex returns a secret.Index as JSON, or nil. The secret may have been created since the snapshot.
-func (c *Catalog) secretIndex(ctx context.Context, name string) ([]byte, error) {
-	value, err := keys.Get(ctx, c.snapshot, layout.SecretIndex+name)
-	if err != nil || value != nil {
-		return value, err
+// secretIndex also finds a secret that has been created since the snapshot.
+func (c *Catalog) secretIndex(ctx context.Context, name string) (keyspace.Entry[secret.Index], error) {
+	index, err := keys.SecretIndex.At(name).Read(ctx, c.snapshot)
+	if err != nil || index.Exists() {
+		return index, err
 	}
-	return keys.Get(ctx, c.store, layout.SecretIndex+name)
+	return keys.SecretIndex.At(name).Read(ctx, c.store)
 }
 
 // secretNames returns nil if the store does not say. checkSecrets reports that.
 func (c *Catalog) secretNames(ctx context.Context) []string {
-	reply, err := keys.Commit(ctx, c.store, nil, clientv3.OpGet(layout.SecretIndex, clientv3.WithPrefix(), clientv3.WithKeysOnly()))
+	entries, _, err := keys.SecretIndex.Entries(ctx, c.store, keyspace.NamesOnly())
 	if err != nil {
 		return nil
 	}
 	names := []string{}
-	for _, kv := range reply.Responses[0].GetResponseRange().Kvs {
-		names = append(names, strings.TrimPrefix(string(kv.Key), layout.SecretIndex))
+	for _, e := range entries {
+		names = append(names, e.Name)
 	}
 	return names
 }
@@ -173,16 +169,15 @@ func (c *Catalog) secretNames(ctx context.Context) []string {
 func (c *Catalog) checkSecrets(ctx context.Context, pl placement.Request) error {
 	for i, s := range pl.Services {
 		for _, name := range s.ClusterSecrets() {
-			value, err := c.secretIndex(ctx, name)
+			index, err := c.secretIndex(ctx, name)
 			if err != nil {
 				return err
 			}
-			var index secret.Index
-			if json.Unmarshal(value, &index) != nil {
+			if !index.Exists() || index.IsDamaged {
 				return s.LacksSecret(name)
 			}
 			for _, n := range pl.NodesOf(i) {
-				if !secret.Earns(n, index.Selector) {
+				if !secret.Earns(n, index.Value.Selector) {
 					return fmt.Errorf("service %s would run on %s, which does not get the secret %s; change that with 'nodectl secret set %[3]s --keep-value --selector LABELS'", s.Name, n.Name, name)
 				}
 			}

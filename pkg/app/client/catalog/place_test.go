@@ -6,7 +6,6 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/corebox-os/corebox/pkg/app/store/records"
 	"github.com/corebox-os/corebox/pkg/control/rollout"
 	"github.com/corebox-os/corebox/pkg/model/layout"
 	"github.com/corebox-os/corebox/pkg/model/project"
@@ -58,6 +57,6 @@ func TestTheRevisionInEffectSaysWhereTheDataIs(t *testing.T) {
 		require.NoError(t, f.setProject(project.Service{Name: name}))
 	}
 	all := f.open().Groups["shop"].Revisions
-	f.put(layout.GroupRollouts+"shop", records.Encode(rollout.Rollout{Target: all[2], Stable: all[0], Phase: rollout.Reverted, History: rollout.History{Earlier: map[int]rollout.Phase{2: rollout.Paused}}}))
+	f.put(layout.GroupRollouts+"shop", encode(rollout.Rollout{Target: all[2], Stable: all[0], Phase: rollout.Reverted, History: rollout.History{Earlier: map[int]rollout.Phase{2: rollout.Paused}}}))
 	require.ErrorContains(t, f.setProject(project.Service{Name: "db"}), "--empty-volumes db")
 }

@@ -72,7 +72,7 @@ func (p *definitions) takeSaved(ctx context.Context, saved map[string][]byte) er
 	if len(p.salt) == 0 {
 		return fmt.Errorf("the saved cluster lacks a part of %s", p.group)
 	}
-	stored, err := p.store.get(ctx, string(keys.Definition(p.group, saltID)))
+	stored, err := p.store.get(ctx, keys.Definition(p.group, saltID))
 	if err != nil {
 		return err
 	}

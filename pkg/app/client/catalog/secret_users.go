@@ -2,11 +2,11 @@ package catalog
 
 import (
 	"context"
-	"encoding/json"
 	"fmt"
 	"maps"
 	"slices"
 
+	"github.com/corebox-os/corebox/pkg/cluster/keyspace"
 	"github.com/corebox-os/corebox/pkg/cluster/registry"
 	"github.com/corebox-os/corebox/pkg/cluster/secret"
 	"github.com/corebox-os/corebox/pkg/node/provision"
@@ -35,16 +35,15 @@ func (c *Catalog) UnitsUsing(ctx context.Context, secretName string) (map[string
 
 // NodesWithSecret returns the nodes that are up and get a secret.
 func (c *Catalog) NodesWithSecret(ctx context.Context, secretName string) (nodes []registry.Node, err error) {
-	value, err := c.secretIndex(ctx, secretName)
-	if err != nil || value == nil {
+	index, err := c.secretIndex(ctx, secretName)
+	if err != nil || !index.Exists() {
 		return nil, err
 	}
-	var index secret.Index
-	if err := json.Unmarshal(value, &index); err != nil {
-		return nil, fmt.Errorf("cannot read the selector of secret %s: %w", secretName, err)
+	if index.IsDamaged {
+		return nil, fmt.Errorf("cannot read the selector of secret %s: %w", secretName, keyspace.ErrDamaged)
 	}
 	for _, name := range slices.Sorted(maps.Keys(c.Nodes)) {
-		if _, isUp := c.Live[name]; isUp && secret.Earns(c.Nodes[name], index.Selector) {
+		if _, isUp := c.Live[name]; isUp && secret.Earns(c.Nodes[name], index.Value.Selector) {
 			nodes = append(nodes, c.Nodes[name])
 		}
 	}

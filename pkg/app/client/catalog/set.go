@@ -13,6 +13,7 @@ import (
 	"github.com/corebox-os/corebox/pkg/app/store/gateway"
 	"github.com/corebox-os/corebox/pkg/app/store/records"
 	"github.com/corebox-os/corebox/pkg/cluster/events"
+	"github.com/corebox-os/corebox/pkg/cluster/keyspace"
 	"github.com/corebox-os/corebox/pkg/control/keys"
 	"github.com/corebox-os/corebox/pkg/control/rollout"
 	"github.com/corebox-os/corebox/pkg/model/layout"
@@ -25,7 +26,7 @@ var ErrStale = gateway.ErrStale
 // Set checks a draft and stores it, which starts its rollout. If the draft changes nothing and no failure awaits a retry,
 // it returns the latest revision and false. So it does after changing only the options of that revision.
 // It fails with ErrStale unless all conditions hold.
-func (w Writer) Set(ctx context.Context, c *Catalog, d Draft, author string, conditions ...clientv3.Cmp) (_ rollout.Revision, stored bool, err error) {
+func (w Writer) Set(ctx context.Context, c *Catalog, d Draft, author string, conditions ...keyspace.Condition) (_ rollout.Revision, stored bool, err error) {
 	d, err = c.Place(ctx, d)
 	if err != nil {
 		return rollout.Revision{}, false, err
@@ -50,24 +51,21 @@ func (w Writer) Set(ctx context.Context, c *Catalog, d Draft, author string, con
 		return rollout.Revision{}, false, err
 	}
 	ops = append(ops, newDefinitions.writes...)
-	ops = append(ops, clientv3.OpGet(string(keys.Definition(d.Group, "")), clientv3.WithPrefix(), clientv3.WithKeysOnly()))
-	reply, err := keys.Commit(records.WithRevision(ctx, d.Revision), w.Store, slices.Concat(w.Fence, conditions, newDefinitions.conditions, c.noneChanged()), ops...)
+	conditions = slices.Concat(w.Fence, conditions, newDefinitions.conditions, c.noneChanged())
+	allDefinitions, err := keys.Definitions(d.Group).ListAfter(records.WithRevision(ctx, d.Revision), w.Store, conditions, ops...)
 	if err != nil {
-		return d.Revision, false, fmt.Errorf("cannot store group %s: %w", d.Group, err)
-	} else if !reply.Succeeded {
-		return d.Revision, false, ErrStale
+		return d.Revision, false, explain("store group "+d.Group, err)
 	}
 	if d.Text != nil {
-		c.store.values[string(keys.Document(d.Group, d.Digest))] = d.Text
+		c.store.values[keys.Document(d.Group, d.Digest)] = d.Text
 	}
-	allDefinitions := reply.Responses[len(ops)-1].GetResponseRange().Kvs
 	_ = w.sweepDefinitions(ctx, c, d.Group, kept, allDefinitions) // the next revision tries again
 	return d.Revision, true, nil
 }
 
 // SetTogether is Set for the configs of one step of a Directory. It stores all or none.
 func (w Writer) SetTogether(ctx context.Context, c *Catalog, drafts []Draft, author string) error {
-	var all []clientv3.Op
+	var all []keyspace.Write
 	now := timeOfRevision()
 	for _, d := range drafts {
 		if err := c.Check(ctx, d); err != nil {
@@ -87,29 +85,29 @@ func (w Writer) SetTogether(ctx context.Context, c *Catalog, drafts []Draft, aut
 func timeOfRevision() time.Time { return time.Now().UTC().Truncate(time.Millisecond) }
 
 // noneChanged is the condition of each new revision, because the check for conflicts holds only if no group has changed since.
-func (c *Catalog) noneChanged() []clientv3.Cmp {
-	return []clientv3.Cmp{clientv3.Compare(clientv3.ModRevision(layout.Specs), "<", c.Loaded+1).WithPrefix()}
+func (c *Catalog) noneChanged() []keyspace.Condition {
+	return []keyspace.Condition{keys.Specs.NoneAfter(c.Loaded)}
 }
 
 // writesOf returns all that stores a revision except its definitions, and the history afterwards.
-func (c *Catalog) writesOf(ctx context.Context, d Draft) (ops []clientv3.Op, kept []rollout.Revision, err error) {
+func (c *Catalog) writesOf(ctx context.Context, d Draft) (ops []keyspace.Write, kept []rollout.Revision, err error) {
 	group, r := c.Groups[d.Group], c.Rollouts[d.Group]
 	all := append(slices.Clone(group.Revisions), d.Revision)
 	kept = slices.DeleteFunc(slices.Clone(all), func(old rollout.Revision) bool {
 		return old.Number <= d.Number-rollout.MaxHistory && !old.Is(r.Stable) && !old.Is(r.Target)
 	})
-	ops = []clientv3.Op{clientv3.OpPut(layout.Specs+d.Group, records.Encode(rollout.Group{Revisions: kept, Unknown: group.Unknown})), c.termsOf(ctx, d, kept)}
+	ops = []keyspace.Write{keys.Specs.At(d.Group).Put(rollout.Group{Revisions: kept, Unknown: group.Unknown}), c.termsOf(ctx, d, kept)}
 	if d.Text != nil {
-		ops = append(ops, clientv3.OpPut(string(keys.Document(d.Group, d.Digest)), string(d.Text)))
+		ops = append(ops, keys.Document(d.Group, d.Digest).Put(d.Text))
 	}
 	for _, old := range all {
 		if old.Digest != "" && !slices.ContainsFunc(kept, func(k rollout.Revision) bool { return k.Digest == old.Digest }) {
-			ops = append(ops, clientv3.OpDelete(string(keys.Document(d.Group, old.Digest))))
+			ops = append(ops, keys.Document(d.Group, old.Digest).Delete())
 		}
 	}
 	if pause, isPaused := c.Pauses[d.Group]; isPaused && d.PassesPause && !c.IsDeployer() {
 		pause.Except = d.Number
-		ops = append(ops, clientv3.OpPut(layout.Pauses+d.Group, records.Encode(pause)))
+		ops = append(ops, keys.Pauses.At(d.Group).Put(pause))
 	}
 	origin, err := c.originWrites(ctx, d, kept)
 	if err != nil {
@@ -120,7 +118,7 @@ func (c *Catalog) writesOf(ctx context.Context, d Draft) (ops []clientv3.Op, kep
 }
 
 // setOptions changes the latest revision in place. The coordinator copies its options to the rollout.
-func (w Writer) setOptions(ctx context.Context, c *Catalog, d Draft, conditions []clientv3.Cmp) error {
+func (w Writer) setOptions(ctx context.Context, c *Catalog, d Draft, conditions []keyspace.Condition) error {
 	group := c.Groups[d.Group]
 	amended := group.Latest().WithOptionsOf(d.Revision)
 	group.Revisions = append(slices.Clone(group.Revisions[:len(group.Revisions)-1]), amended)
@@ -128,7 +126,7 @@ func (w Writer) setOptions(ctx context.Context, c *Catalog, d Draft, conditions 
 	if err != nil {
 		return err
 	}
-	put := clientv3.OpPut(layout.Specs+d.Group, records.Encode(group))
+	put := keys.Specs.At(d.Group).Put(group)
 	return w.commit(records.WithOptions(ctx, amended), "store the options of group "+d.Group, slices.Concat(conditions, c.noneChanged()), append(origin, put)...)
 }
 
@@ -159,9 +157,9 @@ func (c *Catalog) ChangesOnlyOptions(d Draft) bool {
 }
 
 // termsOf returns the write that tells the nodes what the operator has agreed to, and keeps the causes of the history.
-func (c *Catalog) termsOf(ctx context.Context, d Draft, history []rollout.Revision) clientv3.Op {
+func (c *Catalog) termsOf(ctx context.Context, d Draft, history []rollout.Revision) keyspace.Write {
 	if !slices.ContainsFunc(history, func(r rollout.Revision) bool { return len(r.Services) > 0 }) {
-		return clientv3.OpDelete(string(keys.Terms(d.Group)))
+		return keys.Terms(d.Group).Delete()
 	}
 	recorded, causes := c.causes(ctx, d.Group), map[int]project.Cause{}
 	for _, r := range history {
@@ -175,7 +173,7 @@ func (c *Catalog) termsOf(ctx context.Context, d Draft, history []rollout.Revisi
 	causes[d.Number] = d.Cause
 	terms := project.Terms{Revision: d.Number, Document: d.Digest, Agreed: d.Agreed, MayChangeData: d.MayChangeData, Returning: c.returning(ctx, d), Causes: causes}
 	terms.Transaction = d.Transaction
-	return clientv3.OpPut(string(keys.Terms(d.Group)), records.Encode(terms))
+	return keys.Terms(d.Group).Put(terms)
 }
 
 // returning names the services that go back to the stable revision's image from the image of a revision which was never done.
@@ -207,7 +205,7 @@ func (c *Catalog) useSnapshot(ctx context.Context, snapshot clientv3.KV) error {
 	}
 	for name := range m.Groups {
 		if m.Versions[layout.Specs+name].Revision != c.Versions[layout.Specs+name].Revision { // they are written together
-			delete(c.store.values, string(keys.Terms(name)))
+			delete(c.store.values, rawKey(keys.Terms(name)))
 		}
 	}
 	c.Cache, c.snapshot = m, snapshot

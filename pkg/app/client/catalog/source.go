@@ -4,7 +4,6 @@ import (
 	"bytes"
 	"cmp"
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"os"
@@ -16,10 +15,8 @@ import (
 
 	"github.com/corebox-os/corebox/pkg/app/client/plan"
 	"github.com/corebox-os/corebox/pkg/base/cli"
-	"github.com/corebox-os/corebox/pkg/cluster/secret"
 	"github.com/corebox-os/corebox/pkg/control/keys"
 	"github.com/corebox-os/corebox/pkg/control/rollout"
-	"github.com/corebox-os/corebox/pkg/model/layout"
 	"github.com/corebox-os/corebox/pkg/model/project"
 	"github.com/corebox-os/corebox/pkg/node/config/document"
 	"github.com/corebox-os/corebox/pkg/node/helpercall"
@@ -243,9 +240,7 @@ func (d *Draft) TakeOptions(o project.Options) {
 
 // SecretValue returns nil if the caller may not read the secret. Then the caller's own login is used.
 func (c *Catalog) SecretValue(ctx context.Context, name string) []byte {
-	var s secret.Secret
-	value, _ := keys.Get(ctx, c.store, layout.SecretValues+name)
-	_ = json.Unmarshal(value, &s)
+	s, _ := keys.Secrets.At(name).Get(ctx, c.store)
 	return s.Value
 }
 

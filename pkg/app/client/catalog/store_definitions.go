@@ -2,12 +2,11 @@ package catalog
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"slices"
 
-	"go.etcd.io/etcd/api/v3/mvccpb"
-	clientv3 "go.etcd.io/etcd/client/v3"
-
+	"github.com/corebox-os/corebox/pkg/cluster/keyspace"
 	"github.com/corebox-os/corebox/pkg/control/keys"
 	"github.com/corebox-os/corebox/pkg/control/rollout"
 	"github.com/corebox-os/corebox/pkg/model/project"
@@ -17,8 +16,8 @@ import (
 
 // A batch has some of the writes of a transaction.
 type batch struct {
-	conditions []clientv3.Cmp
-	writes     []clientv3.Op
+	conditions []keyspace.Condition
+	writes     []keyspace.Write
 	size       int
 }
 
@@ -34,14 +33,13 @@ func (w Writer) storeDefinitions(ctx context.Context, c *Catalog, d Draft) (rest
 	if err := w.uploadImages(ctx, c, d); err != nil {
 		return rest, err
 	}
-	saltKey := string(keys.Definition(d.Group, saltID))
+	saltKey := keys.Definition(d.Group, saltID)
 	if c.store.values[saltKey] == nil {
-		_, err := keys.Commit(ctx, w.Store, []clientv3.Cmp{keys.Unchanged(saltKey, 0)}, clientv3.OpPut(saltKey, string(p.salt)))
-		if err != nil {
+		if err := saltKey.Create(ctx, w.Store, p.salt); err != nil {
 			return rest, fmt.Errorf("cannot store group %s: %w", d.Group, err)
 		}
 	}
-	hasSalt := []clientv3.Cmp{clientv3.Compare(clientv3.Value(saltKey), "=", string(p.salt))}
+	hasSalt := []keyspace.Condition{saltKey.Has(p.salt)}
 	batches := p.batches(c.lastingDefinitions(ctx, d.Group))
 	if first := batches[0]; len(batches) == 1 && len(first.writes) <= fewWrites && first.size <= fewBytes {
 		first.conditions = hasSalt
@@ -60,7 +58,7 @@ func (w Writer) storeDefinitions(ctx context.Context, c *Catalog, d Draft) (rest
 func (c *Catalog) lastingDefinitions(ctx context.Context, group string) []string {
 	m, _ := c.Manifest(ctx, group, c.Groups[group].Latest()) // without it, all are written
 	ids := append(definitionIDs(m.Services), m.Source)
-	return slices.DeleteFunc(ids, func(id string) bool { return c.store.values[string(keys.Definition(group, id))] == nil })
+	return slices.DeleteFunc(ids, func(id string) bool { return c.store.values[keys.Definition(group, id)] == nil })
 }
 
 // batches divides the writes of the fresh definitions, so that none is larger than the largest definition may be.
@@ -74,7 +72,7 @@ func (p *definitions) batches(except []string) (all []batch) {
 			all = append(all, b)
 			b = batch{}
 		}
-		b.writes = append(b.writes, clientv3.OpPut(string(keys.Definition(p.group, id)), string(packed)))
+		b.writes = append(b.writes, keys.Definition(p.group, id).Put(packed))
 		b.size += len(packed)
 	}
 	return append(all, b)
@@ -82,30 +80,27 @@ func (p *definitions) batches(except []string) (all []batch) {
 
 // sweepDefinitions deletes the stored definitions that no revision uses. A definition that has been written again since they were
 // listed may belong to another operator's Set.
-func (w Writer) sweepDefinitions(ctx context.Context, c *Catalog, name string, kept []rollout.Revision, stored []*mvccpb.KeyValue) error {
+func (w Writer) sweepDefinitions(ctx context.Context, c *Catalog, name string, kept []rollout.Revision, stored []keyspace.Entry[[]byte]) error {
 	if len(stored) == 0 {
 		return nil
 	}
-	used := []string{string(keys.Definition(name, saltID))}
+	used := []string{saltID}
 	for _, r := range kept {
 		m, err := c.Manifest(ctx, name, r)
 		if err != nil {
 			return err
 		}
-		used = append(used, string(keys.Definition(name, m.Source)))
-		for _, e := range m.Services {
-			used = append(used, string(keys.Definition(name, e.DefinitionID)))
-		}
+		used = slices.Concat(used, []string{m.Source}, definitionIDs(m.Services))
 	}
-	unused := slices.DeleteFunc(stored, func(kv *mvccpb.KeyValue) bool { return slices.Contains(used, string(kv.Key)) })
+	unused := slices.DeleteFunc(stored, func(e keyspace.Entry[[]byte]) bool { return slices.Contains(used, e.Name) })
 	for some := range slices.Chunk(unused, maxOps) {
-		var conditions []clientv3.Cmp
-		var deletions []clientv3.Op
-		for _, kv := range some {
-			conditions = append(conditions, keys.Unchanged(string(kv.Key), kv.ModRevision))
-			deletions = append(deletions, clientv3.OpDelete(string(kv.Key)))
+		var conditions []keyspace.Condition
+		var deletions []keyspace.Write
+		for _, e := range some {
+			key := keys.Definition(name, e.Name)
+			conditions, deletions = append(conditions, key.Unchanged(e.Revision)), append(deletions, key.Delete())
 		}
-		if _, err := keys.Commit(ctx, w.Store, conditions, deletions...); err != nil {
+		if err := keyspace.Commit(ctx, w.Store, conditions, deletions...); err != nil && !errors.Is(err, keyspace.ErrConflict) {
 			return err
 		}
 	}

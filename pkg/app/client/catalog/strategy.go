@@ -6,11 +6,10 @@ import (
 	"fmt"
 	"slices"
 
-	clientv3 "go.etcd.io/etcd/client/v3"
-
-	"github.com/corebox-os/corebox/pkg/app/store/records"
 	"github.com/corebox-os/corebox/pkg/cluster/events"
+	"github.com/corebox-os/corebox/pkg/cluster/keyspace"
 	"github.com/corebox-os/corebox/pkg/cluster/registry"
+	"github.com/corebox-os/corebox/pkg/control/keys"
 	"github.com/corebox-os/corebox/pkg/control/rollout"
 	"github.com/corebox-os/corebox/pkg/model/layout"
 )
@@ -68,14 +67,14 @@ func (w Writer) Pause(ctx context.Context, c *Catalog, group string) error {
 	if err := c.CheckReleases(); err != nil {
 		return err
 	}
-	put := clientv3.OpPut(layout.Pauses+group, records.Encode(rollout.Pause{Digest: r.Target.Digest}))
-	return w.commit(ctx, "pause "+group, []clientv3.Cmp{c.Unchanged(layout.Specs + group)}, put)
+	put := keys.Pauses.At(group).Put(rollout.Pause{Digest: r.Target.Digest})
+	return w.commit(ctx, "pause "+group, []keyspace.Condition{c.Unchanged(layout.Specs + group)}, put)
 }
 
 // RestorePause pauses a group as in a lost cluster. The revision that has brought the group back still reaches its nodes.
 func (w Writer) RestorePause(ctx context.Context, c *Catalog, group string) error {
 	pause := rollout.Pause{Except: c.Groups[group].Latest().Number}
-	return w.create(ctx, "pause "+group, layout.Pauses+group, records.Encode(pause))
+	return w.create(ctx, "pause "+group, keys.Pauses.At(group), pause)
 }
 
 // Resume undoes Pause.
@@ -90,7 +89,7 @@ func (w Writer) Resume(ctx context.Context, c *Catalog, group string) error {
 	if !status.HasPause {
 		return fmt.Errorf("%s is not paused: %s", group, status.Summary())
 	}
-	return w.commit(ctx, "resume "+group, nil, clientv3.OpDelete(layout.Pauses+group))
+	return w.commit(ctx, "resume "+group, nil, keys.Pauses.At(group).Delete())
 }
 
 // Promote ends the soak of a group's canaries, so that the other nodes change now.
@@ -105,9 +104,9 @@ func (w Writer) Promote(ctx context.Context, c *Catalog, group string) error {
 		if err != nil {
 			return fmt.Errorf("cannot end the soak of %s: %w", group, err)
 		}
-		key := layout.GroupRollouts + group
+		key := keys.Rollouts.At(group)
 		event := events.Event{Verb: "promote", Target: "group/" + group, Detail: fmt.Sprint("revision ", r.Target.Number)}
-		err = w.commit(events.With(ctx, event), "end the soak of "+group, []clientv3.Cmp{c.Unchanged(key)}, clientv3.OpPut(key, records.Encode(promoted)))
+		err = w.commit(events.With(ctx, event), "end the soak of "+group, []keyspace.Condition{c.Unchanged(string(key))}, key.Put(promoted))
 		if !errors.Is(err, ErrStale) {
 			return err
 		}

@@ -3,15 +3,15 @@ package catalog
 import (
 	"cmp"
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
+	"maps"
 	"slices"
 	"time"
 
 	"github.com/corebox-os/corebox/pkg/app/client/plan"
-	"github.com/corebox-os/corebox/pkg/control/keys"
+	"github.com/corebox-os/corebox/pkg/cluster/keyspace"
 	"github.com/corebox-os/corebox/pkg/control/rollout"
 	"github.com/corebox-os/corebox/pkg/model/errcode"
 	"github.com/corebox-os/corebox/pkg/model/finding"
@@ -21,8 +21,8 @@ import (
 
 // This file compares the images of services with what their tags stand for now.
 
-// TagChecks + GROUP has a TagCheck by service. Everybody can read it.
-const TagChecks = layout.Rollouts + "tags/"
+// TagChecks has a TagCheck by group and service. Everybody can read it.
+const TagChecks keyspace.Map[map[string]TagCheck] = layout.TagChecks
 
 // A TagCheck is the last look at a service's tag.
 type TagCheck struct {
@@ -45,9 +45,9 @@ func (t TagCheck) HasLookupFailed() bool {
 
 // ReadTagChecks returns what auto-update has last found, by service.
 func (c *Catalog) ReadTagChecks(ctx context.Context, group string) (map[string]TagCheck, error) {
-	value, err := keys.Get(ctx, c.snapshot, TagChecks+group)
-	checks := map[string]TagCheck{}
-	_ = json.Unmarshal(value, &checks) // there are none at first
+	e, err := TagChecks.At(group).Read(ctx, c.snapshot)
+	checks := map[string]TagCheck{} // there are none at first
+	maps.Copy(checks, e.Value)
 	return checks, err
 }
 

@@ -11,6 +11,7 @@ import (
 	"github.com/corebox-os/corebox/pkg/app/store/judge"
 	"github.com/corebox-os/corebox/pkg/app/store/records"
 	"github.com/corebox-os/corebox/pkg/cluster/authority"
+	"github.com/corebox-os/corebox/pkg/cluster/keyspace"
 	"github.com/corebox-os/corebox/pkg/cluster/registry"
 	"github.com/corebox-os/corebox/pkg/control/following"
 	"github.com/corebox-os/corebox/pkg/control/upgrades"
@@ -28,9 +29,17 @@ func Read(ctx context.Context, store *clientv3.Client) (Cluster, error) {
 	return read(ctx, store, true)
 }
 
+const (
+	drains       keyspace.Map[registry.DrainOrder]  = layout.Drains
+	lastSeen     keyspace.Map[time.Time]            = layout.LastSeen
+	lastVersions keyspace.Map[registry.LastVersion] = layout.LastVersions
+	issued       keyspace.Map[authority.Credential] = layout.Credentials
+	noAlerts     keyspace.Key[string]               = layout.NoAlerts
+)
+
 // ReadCopy returns one replica's copy. Unless the caller knows of a quorum, every node's health is Unknown.
 func ReadCopy(ctx context.Context, store *clientv3.Client, quorum bool) (Cluster, error) {
-	return read(ctx, store, quorum, clientv3.WithSerializable())
+	return read(ctx, store, quorum, keyspace.Stale())
 }
 
 func read(ctx context.Context, store *clientv3.Client, quorum bool, options ...clientv3.OpOption) (Cluster, error) {
@@ -38,7 +47,7 @@ func read(ctx context.Context, store *clientv3.Client, quorum bool, options ...c
 	if err != nil {
 		return Cluster{}, err
 	}
-	members, err := store.MemberList(ctx, clientv3.WithSerializable())
+	members, err := store.MemberList(ctx, keyspace.Stale())
 	if err != nil {
 		return Cluster{}, fmt.Errorf("cannot list the store's members: %w", err)
 	}
@@ -48,19 +57,19 @@ func read(ctx context.Context, store *clientv3.Client, quorum bool, options ...c
 		return Cluster{}, fmt.Errorf("cannot read the store's status: %w", err)
 	}
 	f := facts{quorum: quorum, entries: entries, members: members.Members, leader: status.Leader, errors: status.Errors}
-	f.orders, err = readAll[registry.DrainOrder](ctx, store, layout.Drains, options)
+	f.orders, err = readAll(ctx, store, drains, options)
 	if err != nil {
 		return Cluster{}, err
 	}
-	f.lastSeen, err = readAll[time.Time](ctx, store, layout.LastSeen, options)
+	f.lastSeen, err = readAll(ctx, store, lastSeen, options)
 	if err != nil {
 		return Cluster{}, err
 	}
-	f.lastVersions, err = readAll[registry.LastVersion](ctx, store, layout.LastVersions, options)
+	f.lastVersions, err = readAll(ctx, store, lastVersions, options)
 	if err != nil {
 		return Cluster{}, err
 	}
-	credentials, err := readAll[authority.Credential](ctx, store, layout.Credentials, options)
+	credentials, err := readAll(ctx, store, issued, options)
 	if err != nil {
 		return Cluster{}, err
 	}
@@ -72,7 +81,7 @@ func read(ctx context.Context, store *clientv3.Client, quorum bool, options ...c
 	}
 	c.expiring = append(exposureFindings(exposure), c.expiring...)
 	c.Revision = revision
-	c.imageWarnings, err = readAll[map[string]string](ctx, store, layout.ImageWarnings, options)
+	c.imageWarnings, err = readAll(ctx, store, records.ImageWarnings, options)
 	if err != nil {
 		return Cluster{}, err
 	}
@@ -84,11 +93,11 @@ func read(ctx context.Context, store *clientv3.Client, quorum bool, options ...c
 	if err != nil {
 		return Cluster{}, err
 	}
-	mark, err := store.Get(ctx, layout.NoAlerts, options...)
+	mark, err := noAlerts.Fetch(ctx, store, options...)
 	if err != nil {
 		return Cluster{}, fmt.Errorf("cannot read %s: %w", layout.NoAlerts, err)
 	}
-	c.lacksAlerts = len(mark.Kvs) > 0
+	c.lacksAlerts = mark.Exists()
 	recovery, err := records.ReadRecovery(ctx, store)
 	if err != nil {
 		return Cluster{}, err
@@ -104,14 +113,10 @@ func read(ctx context.Context, store *clientv3.Client, quorum bool, options ...c
 }
 
 // readAll returns the values below a prefix by name, without those that it cannot decode.
-func readAll[T registry.DrainOrder | registry.LastVersion | time.Time | authority.Credential | map[string]string](ctx context.Context, store clientv3.KV, prefix string, options []clientv3.OpOption) (map[string]T, error) {
-	reply, err := store.Get(ctx, prefix, append([]clientv3.OpOption{clientv3.WithPrefix()}, options...)...)
+func readAll[T any](ctx context.Context, store clientv3.KV, m keyspace.Map[T], options []keyspace.Option) (map[string]T, error) {
+	values, err := m.FetchValues(ctx, store, options...)
 	if err != nil {
-		return nil, fmt.Errorf("cannot read %s: %w", prefix, err)
-	}
-	values := map[string]T{}
-	for _, kv := range reply.Kvs {
-		records.Decode(values, prefix, string(kv.Key), kv.Value)
+		return nil, fmt.Errorf("cannot read %s: %w", m, err)
 	}
 	return values, nil
 }

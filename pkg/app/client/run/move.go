@@ -16,7 +16,6 @@ import (
 	"github.com/corebox-os/corebox/pkg/cluster/local"
 	"github.com/corebox-os/corebox/pkg/control/keys"
 	"github.com/corebox-os/corebox/pkg/control/rollout"
-	"github.com/corebox-os/corebox/pkg/model/layout"
 	"github.com/corebox-os/corebox/pkg/model/project"
 )
 
@@ -87,8 +86,7 @@ func (r Runner) awaitTurn(ctx context.Context, group, node string, stored rollou
 	ctx, cancel := context.WithTimeout(ctx, handoffPatience)
 	defer cancel()
 	for clock.Sleep(ctx, 100*time.Millisecond) {
-		var p rollout.Progress
-		_ = keys.GetJSON(ctx, r.Status.Store, layout.Progress+node, &p) // it is read again
+		p, _ := keys.Progress.At(node).Get(ctx, r.Status.Store) // it is read again
 		isInTurn := slices.ContainsFunc(p.ByTurn(), func(p rollout.Progress) bool { return p.Turn.Moves[group].Revision == stored.Number })
 		if isInTurn || p.Held[group].Document == stored.Digest {
 			return

@@ -3,18 +3,15 @@ package run
 import (
 	"cmp"
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"time"
 
-	clientv3 "go.etcd.io/etcd/client/v3"
-
 	"github.com/corebox-os/corebox/pkg/app/client/succession"
 	"github.com/corebox-os/corebox/pkg/cluster/authority"
 	"github.com/corebox-os/corebox/pkg/cluster/discovery"
+	"github.com/corebox-os/corebox/pkg/cluster/keyspace"
 	"github.com/corebox-os/corebox/pkg/cluster/registry"
-	"github.com/corebox-os/corebox/pkg/control/keys"
 )
 
 // This file changes the cluster's nodes for the plans of package succession, and writes their journals.
@@ -24,15 +21,15 @@ const MemberPatience = 2 * time.Minute
 
 // WriteJournal fails if another command has written the journal since it was read.
 func (r Runner) WriteJournal(ctx context.Context, j *succession.CommandJournal) error {
-	value, _ := json.Marshal(j) // no field can fail
-	reply, err := keys.Commit(ctx, r.Status.Store, []clientv3.Cmp{keys.Unchanged(j.Key, j.Revision)}, clientv3.OpPut(j.Key, string(value)))
+	key := keyspace.Key[*succession.CommandJournal](j.Key)
+	revision, err := keyspace.CommitAt(ctx, r.Status.Store, []keyspace.Condition{key.Unchanged(j.Revision)}, key.Put(j))
+	if errors.Is(err, keyspace.ErrConflict) {
+		return errors.New("another command is doing the same; run this one again when that has ended")
+	}
 	if err != nil {
 		return fmt.Errorf("cannot record how far this command has come: %w", err)
 	}
-	if !reply.Succeeded {
-		return errors.New("another command is doing the same; run this one again when that has ended")
-	}
-	j.Revision = reply.Header.Revision
+	j.Revision = revision
 	return nil
 }
 
@@ -40,7 +37,7 @@ func (r Runner) WriteJournal(ctx context.Context, j *succession.CommandJournal) 
 func (r Runner) DeleteJournal(ctx context.Context, j succession.CommandJournal) error {
 	ctx, cancel := context.WithTimeout(ctx, MemberPatience)
 	defer cancel()
-	if _, err := keys.Commit(ctx, r.Status.Store, nil, clientv3.OpDelete(j.Key)); err != nil {
+	if err := keyspace.Commit(ctx, r.Status.Store, nil, keyspace.Key[succession.CommandJournal](j.Key).Delete()); err != nil {
 		return fmt.Errorf("the old node is removed, but the store does not respond: %w", err)
 	}
 	return nil

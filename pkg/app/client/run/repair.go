@@ -6,13 +6,12 @@ import (
 	"slices"
 	"time"
 
-	clientv3 "go.etcd.io/etcd/client/v3"
-
 	"github.com/corebox-os/corebox/pkg/app/backup/transfer"
 	"github.com/corebox-os/corebox/pkg/app/client/nodeapi"
 	"github.com/corebox-os/corebox/pkg/app/client/plan"
 	"github.com/corebox-os/corebox/pkg/app/store/records"
 	"github.com/corebox-os/corebox/pkg/base/clock"
+	"github.com/corebox-os/corebox/pkg/cluster/keyspace"
 	"github.com/corebox-os/corebox/pkg/cluster/registry"
 	"github.com/corebox-os/corebox/pkg/control/rollout"
 	"github.com/corebox-os/corebox/pkg/model/errcode"
@@ -126,7 +125,7 @@ func (r Runner) removeImages(ctx context.Context, name string) {
 
 // restart restarts a service on one node after the other. Each node's executor refuses while a migration or a copy is in the way.
 func (j job) restart(ctx context.Context, service string, names []string) error {
-	snapshot, err := records.Snapshot(ctx, j.Status.Store, false, clientv3.WithSerializable())
+	snapshot, err := records.Snapshot(ctx, j.Status.Store, false, keyspace.Stale())
 	if err != nil {
 		return err
 	}

@@ -12,8 +12,6 @@ import (
 	"strings"
 	"time"
 
-	clientv3 "go.etcd.io/etcd/client/v3"
-
 	"github.com/corebox-os/corebox/pkg/app/backup/transfer"
 	"github.com/corebox-os/corebox/pkg/app/client/appstatus"
 	"github.com/corebox-os/corebox/pkg/app/client/catalog"
@@ -22,6 +20,7 @@ import (
 	"github.com/corebox-os/corebox/pkg/app/client/nodeapi"
 	"github.com/corebox-os/corebox/pkg/app/client/plan"
 	"github.com/corebox-os/corebox/pkg/cluster/events"
+	"github.com/corebox-os/corebox/pkg/cluster/keyspace"
 	"github.com/corebox-os/corebox/pkg/control/rollout"
 	"github.com/corebox-os/corebox/pkg/model/project"
 )
@@ -169,7 +168,7 @@ func (r Runner) sayf(format string, args ...any) { r.Say(fmt.Sprintf(format, arg
 
 // store stores the wanted revision, unless the facts that its plan was made from have changed. It repeats that with all
 // checks while only other groups change, because a build or a copy may have taken minutes.
-func (j job) store(ctx context.Context, conditions ...clientv3.Cmp) (r rollout.Revision, isNew bool, err error) {
+func (j job) store(ctx context.Context, conditions ...keyspace.Condition) (r rollout.Revision, isNew bool, err error) {
 	d := j.Project.Draft
 	d.Agreed, d.MayChangeData = j.plan.Agreed, j.plan.MayChangeData
 	d.Transaction = j.plan.Transaction

@@ -7,7 +7,6 @@ package follower
 
 import (
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"maps"
@@ -20,6 +19,7 @@ import (
 
 	"github.com/corebox-os/corebox/pkg/app/store/records"
 	"github.com/corebox-os/corebox/pkg/base/clock"
+	"github.com/corebox-os/corebox/pkg/cluster/keyspace"
 	"github.com/corebox-os/corebox/pkg/cluster/mirror"
 	"github.com/corebox-os/corebox/pkg/cluster/registry"
 	"github.com/corebox-os/corebox/pkg/control/keys"
@@ -62,20 +62,9 @@ type reading struct {
 
 func (f *follower) key() string { return layout.Progress + f.node }
 
-func (f *follower) read(ctx context.Context) (r reading, err error) {
-	reply, err := keys.Commit(ctx, f.store, nil, clientv3.OpGet(f.key()))
-	if err != nil {
-		return r, err
-	}
-	r.at = reply.Header.Revision
-	for _, kv := range reply.Responses[0].GetResponseRange().Kvs {
-		err := json.Unmarshal(kv.Value, &r.Progress)
-		r.modified, r.valid = kv.ModRevision, err == nil
-		if !r.valid {
-			r.Progress = rollout.Progress{}
-		}
-	}
-	return r, nil
+func (f *follower) read(ctx context.Context) (reading, error) {
+	e, err := keys.Progress.At(f.node).Read(ctx, f.store)
+	return reading{Progress: e.Value, modified: e.Revision, at: e.ReadAt, valid: e.Exists() && !e.IsDamaged}, err
 }
 
 // about returns the progress with a turn as its Turn, if it has that.
@@ -101,9 +90,9 @@ func (r reading) permits(turn rollout.Turn) bool {
 var errRecordChanged = errors.New("the node's record has changed, or the node was removed")
 
 func (f *follower) write(ctx context.Context, r reading, next rollout.Progress) error {
-	member := clientv3.Compare(clientv3.ModRevision(layout.Nodes+f.node), ">", 0)
-	reply, err := keys.Commit(ctx, f.store, []clientv3.Cmp{member, keys.Unchanged(f.key(), r.modified)}, clientv3.OpPut(f.key(), records.Encode(next)))
-	if err == nil && !reply.Succeeded {
+	key := keys.Progress.At(f.node)
+	err := keyspace.Commit(ctx, f.store, []keyspace.Condition{registry.Nodes.At(f.node).Present(), key.Unchanged(r.modified)}, key.Put(next))
+	if errors.Is(err, keyspace.ErrConflict) {
 		err = errRecordChanged
 	}
 	return err
@@ -219,15 +208,15 @@ func (f *follower) take(ctx context.Context, turn rollout.Turn) (_ Reply, err er
 func (f *follower) limitsOf(ctx context.Context, turn rollout.Turn) (map[string]project.Limits, error) {
 	limits := map[string]project.Limits{}
 	for group, move := range turn.Moves {
-		var terms project.Terms
-		if err := keys.GetJSON(ctx, f.store, string(keys.Terms(group)), &terms); err != nil {
+		terms, err := keys.Terms(group).Get(ctx, f.store)
+		if err != nil {
 			return nil, err
 		}
 		if terms.Revision != move.Revision || terms.Document != move.Assignment.Document {
 			continue
 		}
-		var r rollout.Rollout
-		if err := keys.GetJSON(ctx, f.store, layout.GroupRollouts+group, &r); err != nil {
+		r, err := keys.Rollouts.At(group).Get(ctx, f.store)
+		if err != nil {
 			return nil, err
 		}
 		if r.Phase == rollout.Done {
@@ -246,29 +235,25 @@ func (f *follower) limitsOf(ctx context.Context, turn rollout.Turn) (map[string]
 // fetch returns a document, or nil. It checks that an operator meant the document for
 // the labels that the node has now.
 func (f *follower) fetch(ctx context.Context, name string, ref project.AssignmentRef) ([]byte, error) {
-	reply, err := keys.Commit(ctx, f.store, nil, clientv3.OpGet(layout.Specs+name), clientv3.OpGet(layout.Nodes+f.node), clientv3.OpGet(string(keys.Document(name, ref.Document))))
+	var group rollout.Group
+	var node *registry.Node
+	var text []byte
+	record := keyspace.Key[*registry.Node](registry.Nodes.At(f.node))
+	err := keyspace.NewCopy(keys.Specs.At(name).Into(&group), record.Into(&node), keys.Document(name, ref.Document).Into(&text)).Load(ctx, f.store)
 	if err != nil {
 		return nil, err
 	}
-	var values [3][]byte
-	for i, response := range reply.Responses {
-		for _, kv := range response.GetResponseRange().Kvs {
-			values[i] = kv.Value
-		}
-	}
-	var group rollout.Group
-	var node registry.Node
-	if json.Unmarshal(values[0], &group) != nil || rollout.Digest(values[2]) != ref.Document {
+	if len(group.Revisions) == 0 || rollout.Digest(text) != ref.Document {
 		return nil, nil
 	}
 	selects := func(r rollout.Revision) bool {
-		return ref.LeadsTo(r.For(records.WithFacts(node).Labels))
+		return ref.LeadsTo(r.For(records.WithFacts(*node).Labels))
 	}
-	if json.Unmarshal(values[1], &node) != nil || !slices.ContainsFunc(group.Revisions, selects) {
+	if node == nil || !slices.ContainsFunc(group.Revisions, selects) {
 		// After a change of labels the coordinator cancels the turn.
 		return nil, fmt.Errorf("no revision of group %s selects this node", name)
 	}
-	return values[2], nil
+	return text, nil
 }
 
 // prolong comes BEFORE a transaction.

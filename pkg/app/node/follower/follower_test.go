@@ -5,7 +5,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/corebox-os/corebox/pkg/app/store/records"
+	"github.com/corebox-os/corebox/pkg/cluster/keyspace"
 	"github.com/corebox-os/corebox/pkg/cluster/storetest"
 	"github.com/corebox-os/corebox/pkg/control/keys"
 	"github.com/corebox-os/corebox/pkg/control/rollout"
@@ -22,7 +22,7 @@ func TestNodesApplyOnlyWhatOperatorsMeantForThem(t *testing.T) {
 	selector, err := rollout.ParseSelector("role=db")
 	require.NoError(t, err)
 	digest := rollout.Digest([]byte("secret"))
-	put(layout.Specs+"db", records.Encode(rollout.Group{Revisions: []rollout.Revision{{Number: 1, Digest: digest, Selector: selector}}}))
+	put(layout.Specs+"db", encode(rollout.Group{Revisions: []rollout.Revision{{Number: 1, Digest: digest, Selector: selector}}}))
 	put(string(keys.Document("db", digest)), "secret")
 	put(layout.Nodes+"n1", `{"name":"n1"}`)
 	_, err = node.fetch(t.Context(), "db", project.AssignmentRef{Document: digest})
@@ -37,3 +37,6 @@ func TestNodesApplyOnlyWhatOperatorsMeantForThem(t *testing.T) {
 	text, _ = node.fetch(t.Context(), "db", project.AssignmentRef{Document: digest})
 	require.Nil(t, text, "a document that was replaced")
 }
+
+// encode returns a value as the store has it.
+func encode[T any](value T) string { return string(keyspace.Key[T]("").Put(value).ValueBytes()) }

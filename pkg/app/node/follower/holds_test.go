@@ -11,7 +11,6 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/corebox-os/corebox/pkg/app/backup/transfer"
-	"github.com/corebox-os/corebox/pkg/app/store/records"
 	"github.com/corebox-os/corebox/pkg/box/projectdir"
 	"github.com/corebox-os/corebox/pkg/cluster/storetest"
 	"github.com/corebox-os/corebox/pkg/control/rollout"
@@ -44,26 +43,26 @@ func TestOnlyTheStoreEndsTheHoldOfAMove(t *testing.T) {
 	before, after := on(1, "a"), on(2, "b")
 	require.NoError(t, os.MkdirAll(l.Path(), 0o700))
 	assign(project.Assigned{Name: "db"})
-	put(layout.Specs+"shop", records.Encode(rollout.Group{Revisions: []rollout.Revision{before}}))
-	put(layout.GroupRollouts+"shop", records.Encode(rollout.Rollout{Target: before, Stable: before, Phase: rollout.Done}))
+	put(layout.Specs+"shop", encode(rollout.Group{Revisions: []rollout.Revision{before}}))
+	put(layout.GroupRollouts+"shop", encode(rollout.Rollout{Target: before, Stable: before, Phase: rollout.Done}))
 
-	put(transfer.ClaimKey("shop"), `{"id": "ours"}`)
+	put(string(transfer.Claims.At("shop")), `{"id": "ours"}`)
 	require.False(t, isReleased(t.Context()), "the move may still be stored")
-	put(transfer.ClaimKey("shop"), `{"id": "the next"}`)
+	put(string(transfer.Claims.At("shop")), `{"id": "the next"}`)
 	require.True(t, isReleased(t.Context()), "it has failed")
 	cutOff, cancel := context.WithCancel(t.Context())
 	cancel()
 	require.False(t, isReleased(cutOff), "there is no quorum")
 
-	put(layout.Specs+"shop", records.Encode(rollout.Group{Revisions: []rollout.Revision{before, after}}))
+	put(layout.Specs+"shop", encode(rollout.Group{Revisions: []rollout.Revision{before, after}}))
 	require.False(t, isReleased(t.Context()), "it is stored, and its rollout has not begun")
-	put(layout.GroupRollouts+"shop", records.Encode(rollout.Rollout{Target: after, Stable: before, Phase: rollout.Reverting}))
+	put(layout.GroupRollouts+"shop", encode(rollout.Rollout{Target: after, Stable: before, Phase: rollout.Reverting}))
 	require.True(t, isReleased(t.Context()), "it is reverted")
-	put(layout.GroupRollouts+"shop", records.Encode(rollout.Rollout{Target: after, Stable: before, Phase: rollout.Paused}))
+	put(layout.GroupRollouts+"shop", encode(rollout.Rollout{Target: after, Stable: before, Phase: rollout.Paused}))
 	require.False(t, isReleased(t.Context()), "the other node has written")
 	back := on(3, "a")
 	back.Digest = "of a rollback"
-	put(layout.Specs+"shop", records.Encode(rollout.Group{Revisions: []rollout.Revision{before, after, back}}))
+	put(layout.Specs+"shop", encode(rollout.Group{Revisions: []rollout.Revision{before, after, back}}))
 	require.False(t, isReleased(t.Context()), "the other node has yet to stop it")
 	assign()
 	require.True(t, isReleased(t.Context()), "the node has had its turn")

@@ -23,8 +23,8 @@ import (
 	"github.com/corebox-os/corebox/pkg/base/atomicfile"
 	"github.com/corebox-os/corebox/pkg/box/datarecord"
 	"github.com/corebox-os/corebox/pkg/box/projectdir"
-	"github.com/corebox-os/corebox/pkg/control/keys"
-	"github.com/corebox-os/corebox/pkg/model/layout"
+	"github.com/corebox-os/corebox/pkg/cluster/keyspace"
+	"github.com/corebox-os/corebox/pkg/cluster/registry"
 	"github.com/corebox-os/corebox/pkg/model/project"
 )
 
@@ -63,21 +63,15 @@ func (p RecordSync) Around(machine Machine) Machine {
 func (p RecordSync) Sync(ctx context.Context) error {
 	p.Lock.Lock()
 	defer p.Lock.Unlock()
-	reply, err := keys.Commit(ctx, p.Store, nil, clientv3.OpGet(layout.Owed, clientv3.WithPrefix()), clientv3.OpGet(layout.Places+p.Node))
-	if err != nil {
+	var debts, published datarecord.Groups
+	c := keyspace.NewCopy(records.Owed.Into((*map[string]datarecord.Group)(&debts)), records.NodePlaces.At(p.Node).Into(&published))
+	if err := c.Load(ctx, p.Store); err != nil {
 		return fmt.Errorf("cannot read which data has to be restored: %w", err)
-	}
-	debts, published := datarecord.Groups{}, map[string]datarecord.Groups{}
-	for _, kv := range reply.Responses[0].GetResponseRange().Kvs {
-		records.Decode(debts, layout.Owed, string(kv.Key), kv.Value)
-	}
-	for _, kv := range reply.Responses[1].GetResponseRange().Kvs {
-		records.Decode(published, layout.Places, string(kv.Key), kv.Value)
 	}
 	if err := p.keepDebts(debts); err != nil {
 		return fmt.Errorf("cannot record which data has to be restored: %w", err)
 	}
-	if err := p.publish(ctx, debts, published[p.Node]); err != nil {
+	if err := p.publish(ctx, debts, published); err != nil {
 		p.Log.WithError(err).Debug("cannot publish the records of data")
 	}
 	return nil
@@ -112,14 +106,12 @@ func (p RecordSync) publish(ctx context.Context, debts, before datarecord.Groups
 			next[l.Group] = group
 		}
 	}
-	old, _ := json.Marshal(before) // no field can fail
-	text, _ := json.Marshal(next)
-	if bytes.Equal(old, text) || len(before)+len(next) == 0 {
+	key := records.NodePlaces.At(p.Node)
+	put := key.Put(next)
+	if bytes.Equal(key.Put(before).ValueBytes(), put.ValueBytes()) || len(before)+len(next) == 0 {
 		return nil
 	}
-	member := clientv3.Compare(clientv3.ModRevision(layout.Nodes+p.Node), ">", 0)
-	_, err := keys.Commit(ctx, p.Store, []clientv3.Cmp{member}, clientv3.OpPut(layout.Places+p.Node, string(text)))
-	return err
+	return keyspace.Commit(ctx, p.Store, []keyspace.Condition{registry.Nodes.At(p.Node).Present()}, put)
 }
 
 // publicRecords returns the records of the services that the node has, and of any other whose debt it has paid.

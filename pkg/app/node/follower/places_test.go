@@ -14,8 +14,8 @@ import (
 
 	"github.com/corebox-os/corebox/pkg/box/datarecord"
 	"github.com/corebox-os/corebox/pkg/box/projectdir"
+	"github.com/corebox-os/corebox/pkg/cluster/keyspace"
 	"github.com/corebox-os/corebox/pkg/cluster/storetest"
-	"github.com/corebox-os/corebox/pkg/control/keys"
 	"github.com/corebox-os/corebox/pkg/model/layout"
 	"github.com/corebox-os/corebox/pkg/model/project"
 )
@@ -34,7 +34,7 @@ func TestATurnGetsTheDebtsAndPublishesOnlyWhatIsConfirmed(t *testing.T) {
 	}
 	published := func() string {
 		require.NoError(t, p.Sync(ctx))
-		text, _ := keys.Get(ctx, store, layout.Places+"n1") // it may be missing
+		text, _ := keyspace.Key[[]byte](layout.Places+"n1").Get(ctx, store) // it may be missing
 		return string(text)
 	}
 	put(layout.Owed+"shop", `{"db":{"loss":"x","places":[{"name":"data","state":"owed"}]}}`)

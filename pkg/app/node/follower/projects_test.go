@@ -13,7 +13,6 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/corebox-os/corebox/pkg/app/store/records"
 	"github.com/corebox-os/corebox/pkg/cluster/storetest"
 	"github.com/corebox-os/corebox/pkg/control/rollout"
 	"github.com/corebox-os/corebox/pkg/model/layout"
@@ -23,7 +22,7 @@ import (
 func TestAProjectsTurnTakesARevertOnlyIfItsConfirmationHasNotEndedIt(t *testing.T) {
 	store := storetest.Start(t).Client()
 	turn := rollout.Turn{ID: "1", Project: "shop", Timeout: time.Minute}
-	_, err := store.Put(t.Context(), layout.Progress+"n1", records.Encode(rollout.Progress{Turn: &turn}))
+	_, err := store.Put(t.Context(), layout.Progress+"n1", encode(rollout.Progress{Turn: &turn}))
 	require.NoError(t, err)
 	held := map[string]string{"shop": "digest"}
 	for name, c := range map[string]struct {

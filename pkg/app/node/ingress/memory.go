@@ -7,7 +7,6 @@ import (
 	"maps"
 	"os"
 	"slices"
-	"strings"
 	"time"
 
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
@@ -18,7 +17,6 @@ import (
 	"github.com/corebox-os/corebox/pkg/base/jsonfile"
 	"github.com/corebox-os/corebox/pkg/cluster/registry"
 	"github.com/corebox-os/corebox/pkg/control/rollout"
-	"github.com/corebox-os/corebox/pkg/model/layout"
 	"github.com/corebox-os/corebox/pkg/model/project"
 	"github.com/corebox-os/corebox/pkg/model/service"
 )
@@ -160,13 +158,13 @@ func heardNodes(ctx context.Context, store *clientv3.Client) map[string]bool {
 	if err != nil || len(status.Errors) > 0 {
 		return nil
 	}
-	live, err := store.Get(ctx, layout.Live, clientv3.WithPrefix(), clientv3.WithKeysOnly())
+	live, err := registry.Live.FetchNames(ctx, store)
 	if err != nil {
 		return nil
 	}
 	heard := map[string]bool{}
-	for _, kv := range live.Kvs {
-		heard[strings.TrimPrefix(string(kv.Key), layout.Live)] = true
+	for _, node := range live {
+		heard[node] = true
 	}
 	return heard
 }

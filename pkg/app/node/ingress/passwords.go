@@ -10,9 +10,9 @@ import (
 	"os"
 	"strings"
 
-	clientv3 "go.etcd.io/etcd/client/v3"
 	"golang.org/x/crypto/bcrypt"
 
+	"github.com/corebox-os/corebox/pkg/cluster/keyspace"
 	"github.com/corebox-os/corebox/pkg/cluster/local"
 	"github.com/corebox-os/corebox/pkg/cluster/secret"
 	groupkeys "github.com/corebox-os/corebox/pkg/control/keys"
@@ -75,7 +75,7 @@ func (p *proxy) findHashes(ctx context.Context, sites []site) {
 		case login.Secret != "":
 			s.hash, s.closed = p.hashSecret(login.Secret, ofSecrets)
 		case login.ID != "":
-			s.hash, s.closed = p.storedHash(ctx, string(groupkeys.Password(s.group, login.ID)), stored)
+			s.hash, s.closed = p.storedHash(ctx, groupkeys.Password(s.group, login.ID), stored)
 		default:
 			remedy := finding.Advise("deploy it with its password again; a later %s can remove that", finding.Appctl("deploy", s.group))
 			s.closed = finding.Finding{Cause: "it is not served, because its stored revision has lost its password", Remedy: remedy}
@@ -120,18 +120,15 @@ func (p *proxy) readSecret(name string) ([]byte, error) {
 }
 
 // storedHash adds its result to found, under the key.
-func (p *proxy) storedHash(ctx context.Context, key string, found map[string]string) (string, error) {
-	hash := p.cluster.hashes[key] // only this goroutine writes them
+func (p *proxy) storedHash(ctx context.Context, key keyspace.Key[string], found map[string]string) (string, error) {
+	hash := p.cluster.hashes[string(key)] // only this goroutine writes them
 	if hash == "" {
-		reply, err := p.Store.Get(ctx, key, clientv3.WithSerializable())
-		if err == nil && len(reply.Kvs) > 0 {
-			hash = string(reply.Kvs[0].Value)
-		}
+		hash, _ = key.FetchValue(ctx, p.Store, keyspace.Stale()) // the empty hash is refused below
 	}
 	if !isHash(hash) {
 		return "", errors.New("it is not served, because the proxy cannot read the hash of its password from the store")
 	}
-	found[key] = hash
+	found[string(key)] = hash
 	return hash, nil
 }
 

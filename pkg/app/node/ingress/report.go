@@ -3,13 +3,12 @@ package ingress
 import (
 	"bytes"
 	"context"
-	"encoding/json"
 	"maps"
 	"slices"
 	"time"
 
 	"github.com/corebox-os/corebox/pkg/app/store/records"
-	"github.com/corebox-os/corebox/pkg/model/layout"
+	"github.com/corebox-os/corebox/pkg/cluster/keyspace"
 	"github.com/corebox-os/corebox/pkg/model/project"
 )
 
@@ -63,15 +62,15 @@ func (p *proxy) store(ctx context.Context) {
 		c.Visit = visits[host]
 		report[host] = c
 	}
-	value, _ := json.Marshal(report) // no field can fail
-	if bytes.Equal(value, p.stored) {
+	put := records.ProxyReport(p.Node).Put(report)
+	if bytes.Equal(put.ValueBytes(), p.stored) {
 		return
 	}
 	ctx, cancel := context.WithTimeout(ctx, retryInterval)
 	defer cancel()
-	if _, err := p.Store.Put(ctx, layout.Runs+project.ProxyReports+p.Node+"/certificates", string(value)); err != nil {
+	if err := keyspace.Commit(ctx, p.Store, nil, put); err != nil {
 		p.storeAt = time.Now().Add(retryInterval) // the node reports a store that is away
 		return
 	}
-	p.stored = value
+	p.stored = put.ValueBytes()
 }

@@ -3,7 +3,6 @@ package ingress
 import (
 	"cmp"
 	"context"
-	"encoding/json"
 	"fmt"
 	"maps"
 	"slices"
@@ -18,6 +17,7 @@ import (
 	"github.com/corebox-os/corebox/pkg/cluster/keyspace"
 	"github.com/corebox-os/corebox/pkg/cluster/mirror"
 	"github.com/corebox-os/corebox/pkg/cluster/registry"
+	groupkeys "github.com/corebox-os/corebox/pkg/control/keys"
 	"github.com/corebox-os/corebox/pkg/control/rollout"
 	"github.com/corebox-os/corebox/pkg/model/finding"
 	"github.com/corebox-os/corebox/pkg/model/layout"
@@ -53,19 +53,19 @@ type view struct {
 }
 
 func (v *view) follow(ctx context.Context, store *clientv3.Client, tasks *sync.WaitGroup) {
-	tasks.Go(func() { copyKeys(ctx, store, layout.Groups+"specs/", v, &v.mirrored.groups, records.KeepLocks) })
-	tasks.Go(func() { copyKeys(ctx, store, layout.Rollouts+"groups/", v, &v.mirrored.rollouts, nil) })
-	tasks.Go(func() { copyKeys(ctx, store, layout.Nodes, v, &v.mirrored.nodes, nil) })
+	tasks.Go(func() { copyKeys(ctx, store, groupkeys.Specs, v, &v.mirrored.groups, records.KeepLocks) })
+	tasks.Go(func() { copyKeys(ctx, store, groupkeys.Rollouts, v, &v.mirrored.rollouts, nil) })
+	tasks.Go(func() { copyKeys(ctx, store, registry.Nodes, v, &v.mirrored.nodes, nil) })
 	tasks.Go(func() { copyKeys(ctx, store, layout.Services, v, &v.mirrored.instances, nil) })
 }
 
 // copyKeys passes each value through adjust, unless that is nil.
-func copyKeys[T any](ctx context.Context, store *clientv3.Client, prefix string, v *view, into *map[string]T, adjust func(T) T) {
+func copyKeys[T any](ctx context.Context, store *clientv3.Client, prefix keyspace.Map[T], v *view, into *map[string]T, adjust func(T) T) {
 	put := func(all map[string]T, kv *mvccpb.KeyValue) {
-		var value T
-		name := strings.TrimPrefix(string(kv.Key), prefix)
+		name := strings.TrimPrefix(string(kv.Key), string(prefix))
 		delete(all, name)
-		if json.Unmarshal(kv.Value, &value) != nil { // a deletion has no value
+		value, isValid := prefix.At(name).Decode(kv.Value)
+		if !isValid { // a deletion has no value
 			return
 		}
 		if adjust != nil {
@@ -87,7 +87,7 @@ func copyKeys[T any](ctx context.Context, store *clientv3.Client, prefix string,
 			v.changed.Store(true)
 		}
 	}
-	mirror.Follow(ctx, store, keyspace.Prefix(prefix), mirror.Follower{
+	mirror.Follow(ctx, store, prefix.Range(), mirror.Follower{
 		Load: func() (func(*mvccpb.KeyValue), func()) {
 			all := map[string]T{}
 			return func(kv *mvccpb.KeyValue) { put(all, kv) }, func() { update(func() { *into = all }) }

@@ -10,21 +10,19 @@ import (
 
 	"github.com/corebox-os/corebox/pkg/app/store/records"
 	"github.com/corebox-os/corebox/pkg/control/keys"
-	"github.com/corebox-os/corebox/pkg/model/layout"
 	"github.com/corebox-os/corebox/pkg/model/project"
 )
 
 // serveBackups gives a node the repository and the password of one application, and never the cluster's own password.
 func (d *Server) serveBackups(w http.ResponseWriter, r *http.Request, group, _ string) {
-	var setting project.ClusterBackup
-	value, err := keys.Get(r.Context(), d.Store, layout.BackupsAccess)
+	setting, err := keys.BackupsAccess.Read(r.Context(), d.Store)
 	switch {
 	case err != nil:
 		http.Error(w, err.Error(), http.StatusServiceUnavailable)
-	case json.Unmarshal(value, &setting) != nil:
+	case setting.Value == nil:
 		http.Error(w, "the cluster has no destination for backups", http.StatusNotFound)
 	default:
-		_ = json.NewEncoder(w).Encode(setting.For(group)) // the node asks again
+		_ = json.NewEncoder(w).Encode(setting.Value.For(group)) // the node asks again
 	}
 }
 

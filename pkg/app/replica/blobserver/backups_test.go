@@ -8,7 +8,6 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/corebox-os/corebox/pkg/app/store/blobstore"
-	"github.com/corebox-os/corebox/pkg/app/store/records"
 	"github.com/corebox-os/corebox/pkg/cluster/caller/callertest"
 	"github.com/corebox-os/corebox/pkg/control/rollout"
 	"github.com/corebox-os/corebox/pkg/model/layout"
@@ -24,8 +23,8 @@ const (
 func (f serverFleet) deploy(selector string, service project.Placement) {
 	f.put(layout.BackupsAccess, `{"repository":"s3:host/bucket","password":"`+clusterPassword+`"}`)
 	revision := f.revision(1, selector, project.Entry{DefinitionID: definitionID(1), Placement: service})
-	f.put(layout.Specs+"shop", records.Encode(rollout.Group{Revisions: []rollout.Revision{revision}}))
-	f.put(layout.GroupRollouts+"shop", records.Encode(rollout.Rollout{Target: revision}))
+	f.put(layout.Specs+"shop", encode(rollout.Group{Revisions: []rollout.Revision{revision}}))
+	f.put(layout.GroupRollouts+"shop", encode(rollout.Rollout{Target: revision}))
 }
 
 func TestANodeGetsOnlyThePasswordOfItsApplication(t *testing.T) {
@@ -80,8 +79,8 @@ func TestTheDataNodeInARevisionGetsThePassword(t *testing.T) {
 	f.deploy("", project.Placement{Name: "db"})
 	revision := f.revision(1, "", project.Entry{Placement: project.Placement{Name: "db"}}, project.Entry{Placement: project.Placement{Name: "web"}})
 	ask := func() int {
-		f.put(layout.Specs+"shop", records.Encode(rollout.Group{Revisions: []rollout.Revision{revision}}))
-		f.put(layout.GroupRollouts+"shop", records.Encode(rollout.Rollout{Target: revision}))
+		f.put(layout.Specs+"shop", encode(rollout.Group{Revisions: []rollout.Revision{revision}}))
+		f.put(layout.GroupRollouts+"shop", encode(rollout.Rollout{Target: revision}))
 		return f.ask(f.as(layout.Node), http.MethodGet, backupsOfShop, "").Code
 	}
 	revision.Services[0].DataNode = project.DataNode{Node: "n1", Machine: "n1"} // which the document lacks

@@ -8,11 +8,7 @@ import (
 	"path/filepath"
 	"time"
 
-	"go.etcd.io/etcd/api/v3/mvccpb"
-	clientv3 "go.etcd.io/etcd/client/v3"
-
 	"github.com/corebox-os/corebox/pkg/app/store/blobstore"
-	"github.com/corebox-os/corebox/pkg/app/store/records"
 	"github.com/corebox-os/corebox/pkg/base/clock"
 	"github.com/corebox-os/corebox/pkg/cluster/keyspace"
 	"github.com/corebox-os/corebox/pkg/cluster/mirror"
@@ -31,15 +27,11 @@ func (d *Server) blobs() blobstore.Store {
 func (d *Server) KeepImages(ctx context.Context) {
 	reported := ""
 	clock.Retry(ctx, func() error {
-		reply, err := keys.Commit(ctx, d.Store, nil, clientv3.OpGet(layout.Specs, clientv3.WithPrefix()))
+		groups, revision, err := keys.Specs.Entries(ctx, d.Store)
 		if err != nil {
 			return err
 		}
-		groups := map[string]rollout.Group{}
-		for _, kv := range reply.Responses[0].GetResponseRange().Kvs {
-			records.Decode(groups, layout.Specs, string(kv.Key), kv.Value)
-		}
-		used, err := d.usedBlobs(ctx, groups)
+		used, err := d.usedBlobs(ctx, keyspace.Values(groups))
 		if err != nil {
 			return err
 		}
@@ -54,12 +46,8 @@ func (d *Server) KeepImages(ctx context.Context) {
 			waiting, cancel = context.WithTimeout(ctx, time.Minute)
 			defer cancel()
 		}
-		return awaitSpecs(waiting, d.Store, reply.Header.Revision)
+		return mirror.AwaitBelow(waiting, d.Store, revision, layout.Specs)
 	}, func(error) {}) // the session reports an unreachable store
-}
-
-func awaitSpecs(ctx context.Context, store *clientv3.Client, after int64) error {
-	return mirror.Watch(ctx, store, []keyspace.Range{keyspace.Prefix(layout.Specs)}, after, func([]*mvccpb.Event) bool { return false })
 }
 
 // usedBlobs returns the files that the revisions need.
@@ -71,7 +59,7 @@ func (d *Server) usedBlobs(ctx context.Context, groups map[string]rollout.Group)
 			if len(r.Services) == 0 && noBlobs != nil { // a stored revision may lack its services
 				continue
 			}
-			text, err := keys.Get(ctx, d.Store, string(keys.Document(name, r.Digest)))
+			text, err := keys.Document(name, r.Digest).Get(ctx, d.Store)
 			if err != nil {
 				return nil, err
 			}

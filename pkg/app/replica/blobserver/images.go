@@ -18,7 +18,6 @@ import (
 	"github.com/corebox-os/corebox/pkg/app/store/records"
 	"github.com/corebox-os/corebox/pkg/cluster/local"
 	"github.com/corebox-os/corebox/pkg/control/keys"
-	"github.com/corebox-os/corebox/pkg/model/layout"
 	"github.com/corebox-os/corebox/pkg/model/project"
 )
 
@@ -124,16 +123,16 @@ func (d *Server) copyImage(ctx context.Context, group, key string) error {
 
 // service returns the zero value, which has no image, for a definition that cannot be read.
 func (d *Server) service(ctx context.Context, group, definitionID string) project.Service {
-	packed, _ := keys.Get(ctx, d.Store, string(keys.Definition(group, definitionID)))
+	packed, _ := keys.Definition(group, definitionID).Get(ctx, d.Store)
 	s, _ := project.ParseService(packed)
 	return s
 }
 
 // loadImage puts the copy of an image into the blob store if the cluster's backups have one.
 func (d *Server) loadImage(ctx context.Context, group, key string) error {
-	value, err := keys.Get(ctx, d.Store, layout.BackupsAccess)
-	var setting project.ClusterBackup
-	if err != nil || json.Unmarshal(value, &setting) != nil { // the cluster has no destination
+	access, err := keys.BackupsAccess.Read(ctx, d.Store)
+	setting := access.Value
+	if setting == nil { // the cluster has no destination
 		return err
 	}
 	d.searcher.Lock()
@@ -145,7 +144,7 @@ func (d *Server) loadImage(ctx context.Context, group, key string) error {
 	}
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), loadTime)
 	defer cancel()
-	request := transfer.Request{Verb: transfer.LoadImages, Services: savedcluster.Services(setting), Blobs: map[string][]string{group: {key}}}
+	request := transfer.Request{Verb: transfer.LoadImages, Services: savedcluster.Services(*setting), Blobs: map[string][]string{group: {key}}}
 	if _, err := d.Call(ctx, request); err != nil {
 		return err
 	}

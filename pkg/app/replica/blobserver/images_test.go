@@ -14,7 +14,6 @@ import (
 	"github.com/corebox-os/corebox/pkg/app/backup/savedcluster"
 	"github.com/corebox-os/corebox/pkg/app/backup/transfer"
 	"github.com/corebox-os/corebox/pkg/app/store/blobstore"
-	"github.com/corebox-os/corebox/pkg/app/store/records"
 	"github.com/corebox-os/corebox/pkg/cluster/caller/callertest"
 	"github.com/corebox-os/corebox/pkg/control/keys"
 	"github.com/corebox-os/corebox/pkg/control/rollout"
@@ -29,7 +28,7 @@ func TestANodeGetsTheSavedImagesOfItsOwnServices(t *testing.T) {
 	own, lost, other := project.Image{Pinned: "own"}, project.Image{Pinned: "lost"}, project.Image{Pinned: "other"}
 	elsewhere := project.Placement{Name: "db", Constraints: f.selector("role=db")}
 	r := f.revision(1, "", project.Entry{DefinitionID: definitionID(1)}, project.Entry{DefinitionID: definitionID(2), Placement: elsewhere})
-	f.put(layout.GroupRollouts+"shop", records.Encode(rollout.Rollout{Stable: r, Target: r}))
+	f.put(layout.GroupRollouts+"shop", encode(rollout.Rollout{Stable: r, Target: r}))
 	for id, images := range map[int][]project.Image{1: {own, lost}, 2: {other}} {
 		plain, err := json.Marshal(project.Service{Images: images})
 		require.NoError(t, err)
@@ -66,7 +65,7 @@ func TestANodeGetsTheSavedImagesOfItsOwnServices(t *testing.T) {
 
 	claim, err := json.Marshal(transfer.Claim{Blobs: map[string][]string{callertest.Name: {savedcluster.ImageKey("shop", other)}}})
 	require.NoError(t, err)
-	f.put(transfer.ClaimKey("shop"), string(claim))
+	f.put(string(transfer.Claims.At("shop")), string(claim))
 	require.Equal(t, http.StatusOK, f.ask(node, http.MethodGet, pathOf(other), "").Code, "a move expects it there")
 }
 
@@ -83,7 +82,7 @@ func TestALabelOfItsOwnGetsANodeNoPrivateImage(t *testing.T) {
 		f, image := newServerFleet(t), project.Image{Pinned: "db"}
 		f.put(layout.Nodes+callertest.Name, fmt.Sprintf(`{"name": %q, "id": %q, "labels": {"db": ""}}`, callertest.Name, callertest.ID))
 		r := f.revision(1, "db", project.Entry{DefinitionID: definitionID(1), Private: c.isPrivate})
-		f.put(layout.GroupRollouts+"shop", records.Encode(rollout.Rollout{Stable: r, Target: r}))
+		f.put(layout.GroupRollouts+"shop", encode(rollout.Rollout{Stable: r, Target: r}))
 		plain, err := json.Marshal(project.Service{Images: []project.Image{image}, RegistryAuth: c.login})
 		require.NoError(t, err)
 		f.put(string(keys.Definition("shop", definitionID(1))), string(project.Pack(plain)))

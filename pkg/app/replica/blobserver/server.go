@@ -8,7 +8,6 @@ package blobserver
 import (
 	"context"
 	"crypto/x509"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"net/http"
@@ -129,7 +128,8 @@ func (d *Server) member(ctx context.Context, chain []*x509.Certificate) (n regis
 		return n, err
 	}
 	subject := chain[0].Subject
-	if err := keys.GetJSON(ctx, d.Store, layout.Nodes+subject.CommonName, &n); err != nil {
+	n, err = registry.Nodes.At(subject.CommonName).Get(ctx, d.Store)
+	if err != nil {
 		return n, err
 	}
 	if n.ID == "" || n.ID != subject.SerialNumber || n.Leaving { // an earlier node may have had the same name
@@ -140,8 +140,8 @@ func (d *Server) member(ctx context.Context, chain []*x509.Certificate) (n regis
 
 // runs returns nil if a node is entitled to one of the services that selects chooses. selects may also mark a service as private.
 func (d *Server) runs(ctx context.Context, n registry.Node, group string, selects func(*project.Entry) bool) error {
-	var state rollout.Rollout
-	if err := keys.GetJSON(ctx, d.Store, layout.GroupRollouts+group, &state); err != nil {
+	state, err := keys.Rollouts.At(group).Get(ctx, d.Store)
+	if err != nil {
 		return err
 	}
 	n = records.WithFacts(n)
@@ -172,7 +172,7 @@ func (d *Server) runs(ctx context.Context, n registry.Node, group string, select
 
 // manifest returns the zero value for a document that is none.
 func (d *Server) manifest(ctx context.Context, group, digest string) (project.Manifest, error) {
-	text, err := keys.Get(ctx, d.Store, string(keys.Document(group, digest)))
+	text, err := keys.Document(group, digest).Get(ctx, d.Store)
 	if err != nil || !project.IsManifest(text) {
 		return project.Manifest{}, err
 	}
@@ -180,7 +180,7 @@ func (d *Server) manifest(ctx context.Context, group, digest string) (project.Ma
 }
 
 func (d *Server) serveDefinition(w http.ResponseWriter, r *http.Request, group, id string) {
-	packed, err := keys.Get(r.Context(), d.Store, string(keys.Definition(group, id)))
+	packed, err := keys.Definition(group, id).Get(r.Context(), d.Store)
 	switch {
 	case err != nil:
 		http.Error(w, err.Error(), http.StatusServiceUnavailable)
@@ -219,7 +219,6 @@ func (d *Server) serveTxn(w http.ResponseWriter, r *http.Request) {
 
 // isExpected reports whether a claim lets a node get a file of a built image.
 func isExpected(ctx context.Context, store clientv3.KV, group, node, blob string) bool {
-	var claim transfer.Claim
-	value, _ := keys.Get(ctx, store, transfer.ClaimKey(group)) // the caller's next read reports the store
-	return json.Unmarshal(value, &claim) == nil && slices.Contains(claim.Blobs[node], blob)
+	claim, _ := transfer.Claims.At(group).Get(ctx, store) // the caller's next read reports the store
+	return slices.Contains(claim.Blobs[node], blob)
 }

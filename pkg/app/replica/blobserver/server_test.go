@@ -19,8 +19,8 @@ import (
 	"github.com/corebox-os/corebox/pkg/app/backup/transfer"
 	"github.com/corebox-os/corebox/pkg/app/store/blobstore"
 	"github.com/corebox-os/corebox/pkg/app/store/gateway"
-	"github.com/corebox-os/corebox/pkg/app/store/records"
 	"github.com/corebox-os/corebox/pkg/cluster/caller/callertest"
+	"github.com/corebox-os/corebox/pkg/cluster/keyspace"
 	"github.com/corebox-os/corebox/pkg/cluster/local"
 	"github.com/corebox-os/corebox/pkg/cluster/pki"
 	"github.com/corebox-os/corebox/pkg/cluster/registry"
@@ -90,7 +90,7 @@ func definitionID(n int) string { return fmt.Sprintf("%032x", n) }
 func TestWhichNodesGetADefinition(t *testing.T) {
 	f := newServerFleet(t)
 	onDB := project.Placement{Constraints: f.selector("db")}
-	f.put(layout.GroupRollouts+"shop", records.Encode(rollout.Rollout{
+	f.put(layout.GroupRollouts+"shop", encode(rollout.Rollout{
 		Stable: f.revision(1, "zone=a", project.Entry{DefinitionID: definitionID(0)}),
 		Target: f.revision(3, "zone", project.Entry{DefinitionID: definitionID(1)}, project.Entry{DefinitionID: definitionID(2), Placement: onDB},
 			project.Entry{DefinitionID: definitionID(3), Placement: onDB, Private: true}),
@@ -123,7 +123,7 @@ func TestWhoMayUseAServer(t *testing.T) {
 	f := newServerFleet(t)
 	const image = "the image"
 	blob, definition := "shop/"+blobstore.Blobs+"/"+rollout.Digest([]byte(image)), "shop/"+blobstore.Definitions+"/"+definitionID(1)
-	f.put(layout.GroupRollouts+"shop", records.Encode(rollout.Rollout{Target: f.revision(1, "", project.Entry{DefinitionID: definitionID(1), Blobs: []string{rollout.Digest([]byte(image))}})}))
+	f.put(layout.GroupRollouts+"shop", encode(rollout.Rollout{Target: f.revision(1, "", project.Entry{DefinitionID: definitionID(1), Blobs: []string{rollout.Digest([]byte(image))}})}))
 	f.put(layout.Nodes+callertest.Name, `{"name":"n1","id":"`+callertest.ID+`"}`)
 	require.NoError(f, blobstore.Write(f.server.blobs().File("shop", rollout.Digest([]byte(image))), rollout.Digest([]byte(image)), strings.NewReader(image)))
 	check := func(name string, chain []*x509.Certificate, reads, writes, relays bool) {
@@ -213,7 +213,7 @@ func TestOnlyOldUnusedImagesAreDeleted(t *testing.T) {
 
 func TestOnlyAMemberGetsTheImagesOfAMove(t *testing.T) {
 	f := newServerFleet(t)
-	f.put(transfer.ClaimKey("shop"), `{"blobs":{"n1":["moved"]}}`)
+	f.put(string(transfer.Claims.At("shop")), `{"blobs":{"n1":["moved"]}}`)
 	node := f.as(layout.Node)
 	f.put(layout.Nodes+"n1", `{"name":"n1","id":"`+node[0].Subject.SerialNumber+`"}`)
 	require.NoError(t, f.server.mayRun(t.Context(), node, "shop", "moved"))
@@ -240,15 +240,15 @@ func TestADeployerMayUseOnlyTheSelectorInEffect(t *testing.T) {
 	f := newServerFleet(t)
 	stable := rollout.Revision{Number: 1, Selector: f.selector("role=web")}
 	failed := rollout.Revision{Number: 2, Strategy: rollout.Strategy{Parallel: 1}, Timeout: time.Minute, Author: "ci"}
-	f.put(layout.Specs+"shop", records.Encode(rollout.Group{Revisions: []rollout.Revision{stable, failed}}))
-	f.put(layout.GroupRollouts+"shop", records.Encode(rollout.Rollout{Stable: stable, Target: failed, Phase: rollout.Reverted}))
+	f.put(layout.Specs+"shop", encode(rollout.Group{Revisions: []rollout.Revision{stable, failed}}))
+	f.put(layout.GroupRollouts+"shop", encode(rollout.Rollout{Stable: stable, Target: failed, Phase: rollout.Reverted}))
 	for _, test := range []struct {
 		selector string
 		want     int
 	}{{"", http.StatusForbidden}, {"role=web", http.StatusOK}} {
 		added := failed
 		added.Number, added.Selector = 3, f.selector(test.selector)
-		put := &pb.PutRequest{Key: []byte(layout.Specs + "shop"), Value: []byte(records.Encode(rollout.Group{Revisions: []rollout.Revision{stable, failed, added}}))}
+		put := &pb.PutRequest{Key: []byte(layout.Specs + "shop"), Value: []byte(encode(rollout.Group{Revisions: []rollout.Revision{stable, failed, added}}))}
 		body, err := proto.Marshal(&pb.TxnRequest{Success: []*pb.RequestOp{{Request: &pb.RequestOp_RequestPut{RequestPut: put}}}})
 		require.NoError(f, err)
 		if response := f.ask(f.deployer("ci", true), http.MethodPost, gateway.Path, string(body)); response.Code != test.want {
@@ -256,3 +256,6 @@ func TestADeployerMayUseOnlyTheSelectorInEffect(t *testing.T) {
 		}
 	}
 }
+
+// encode returns a value as the store has it.
+func encode[T any](value T) string { return string(keyspace.Key[T]("").Put(value).ValueBytes()) }

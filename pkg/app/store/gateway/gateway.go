@@ -57,7 +57,7 @@ type Deployer struct {
 // owns reports whether a key or a range lies within the documents or the definitions of one of its groups.
 func (who Deployer) owns(key, end []byte) bool {
 	return slices.ContainsFunc(who.Groups, func(group string) bool {
-		return within(key, end, string(keys.Document(group, ""))) || within(key, end, string(keys.Definition(group, "")))
+		return within(key, end, string(keys.Documents(group))) || within(key, end, string(keys.Definitions(group)))
 	})
 }
 

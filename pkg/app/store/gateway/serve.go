@@ -7,6 +7,7 @@ import (
 	"context"
 	"encoding/json"
 	"errors"
+	"fmt"
 	"io"
 	"net/http"
 	"slices"
@@ -110,19 +111,16 @@ func (who Deployer) CarryOut(ctx context.Context, request *pb.TxnRequest) (*pb.T
 // checkSpec accepts and completes a group's next value, and returns the present value with the condition that it is still there.
 func (who Deployer) checkSpec(ctx context.Context, name string, put *pb.PutRequest) (_ *pb.Compare, old rollout.Group, _ error) {
 	var next rollout.Group
-	var state rollout.Rollout
-	var revision int64
-	reply, err := who.Store.Get(ctx, layout.Specs+name)
+	present, err := keys.Specs.At(name).Fetch(ctx, who.Store)
+	if present.IsDamaged {
+		err = fmt.Errorf("cannot read group %s: %w", name, keyspace.ErrDamaged)
+	}
 	if err != nil {
 		return nil, old, err
 	}
-	for _, kv := range reply.Kvs {
-		revision = kv.ModRevision
-		if err := json.Unmarshal(kv.Value, &old); err != nil {
-			return nil, old, err
-		}
-	}
-	if err := keys.GetJSON(ctx, who.Store, layout.GroupRollouts+name, &state); err != nil {
+	old = present.Value
+	state, err := keys.Rollouts.At(name).Get(ctx, who.Store)
+	if err != nil {
 		return nil, old, err
 	}
 	err = json.Unmarshal(put.Value, &next)
@@ -131,14 +129,14 @@ func (who Deployer) checkSpec(ctx context.Context, name string, put *pb.PutReque
 	if err != nil || !bytes.Equal(known, put.Value) || addsUnknown {
 		return nil, old, Denial("the revision has fields that this replica does not know")
 	}
-	condition := &pb.Compare{Key: []byte(layout.Specs + name), Target: pb.Compare_MOD, TargetUnion: &pb.Compare_ModRevision{ModRevision: revision}}
+	condition := &pb.Compare{Key: []byte(layout.Specs + name), Target: pb.Compare_MOD, TargetUnion: &pb.Compare_ModRevision{ModRevision: present.Revision}}
 	if err := who.CheckRevisions(name, old, next, state); err != nil {
 		return nil, old, err
 	}
 	if routes := next.Latest().Routes; len(routes) > 0 { // then no group at all may have changed
 		condition = &pb.Compare{
 			Key: []byte(layout.Specs), RangeEnd: []byte(clientv3.GetPrefixRangeEnd(layout.Specs)),
-			Target: pb.Compare_MOD, Result: pb.Compare_LESS, TargetUnion: &pb.Compare_ModRevision{ModRevision: reply.Header.Revision + 1},
+			Target: pb.Compare_MOD, Result: pb.Compare_LESS, TargetUnion: &pb.Compare_ModRevision{ModRevision: present.ReadAt + 1},
 		}
 		return condition, old, who.checkRoutes(ctx, name, routes)
 	}
@@ -146,11 +144,11 @@ func (who Deployer) checkSpec(ctx context.Context, name string, put *pb.PutReque
 }
 
 func (who Deployer) checkRoutes(ctx context.Context, name string, routes []project.Route) error {
-	groups, err := readAll[rollout.Group](ctx, who.Store, layout.Specs)
+	groups, err := keys.Specs.FetchValues(ctx, who.Store) // a damaged group has no names
 	if err != nil {
 		return err
 	}
-	states, err := readAll[rollout.Rollout](ctx, who.Store, layout.GroupRollouts)
+	states, err := keys.Rollouts.FetchValues(ctx, who.Store)
 	if err != nil {
 		return err
 	}
@@ -158,18 +156,4 @@ func (who Deployer) checkRoutes(ctx context.Context, name string, routes []proje
 		return Denial(err.Error())
 	}
 	return nil
-}
-
-func readAll[T rollout.Group | rollout.Rollout](ctx context.Context, store clientv3.KV, prefix string) (map[string]T, error) {
-	reply, err := store.Get(ctx, prefix, clientv3.WithPrefix())
-	if err != nil {
-		return nil, err
-	}
-	all := map[string]T{}
-	for _, kv := range reply.Kvs {
-		var value T
-		_ = json.Unmarshal(kv.Value, &value) // a damaged group has no names
-		all[strings.TrimPrefix(string(kv.Key), prefix)] = value
-	}
-	return all, nil
 }

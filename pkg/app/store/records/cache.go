@@ -13,6 +13,7 @@ import (
 
 	clientv3 "go.etcd.io/etcd/client/v3"
 
+	"github.com/corebox-os/corebox/pkg/app/backup/savedcluster"
 	"github.com/corebox-os/corebox/pkg/app/backup/transfer"
 	"github.com/corebox-os/corebox/pkg/app/runs"
 	"github.com/corebox-os/corebox/pkg/box/datarecord"
@@ -33,13 +34,13 @@ func Encode[T rollout.Group | rollout.Rollout | rollout.Pause | rollout.Progress
 
 // The keys of applications that package keys cannot name, because their types are in this subsystem.
 const (
-	Claims        keyspace.Map[transfer.Claim]         = transfer.Claims
-	ImageWarnings keyspace.Map[map[string]string]      = layout.ImageWarnings
-	Runs          keyspace.Map[runs.Record]            = layout.Runs
-	Backups       keyspace.Key[*project.ClusterBackup] = layout.Backups
-	NodePlaces    keyspace.Map[datarecord.Groups]      = layout.Places
-	Owed          keyspace.Map[datarecord.Group]       = layout.Owed
-	lockQueues    keyspace.Map[string]                 = layout.Locks
+	ImageWarnings keyspace.Map[map[string]string]     = layout.ImageWarnings
+	Recovery      keyspace.Key[savedcluster.Recovery] = layout.Recovery
+	Replaced      keyspace.Key[time.Time]             = layout.Replaced
+	SaveRecords   keyspace.Map[savedcluster.Record]   = savedcluster.Records
+	NodePlaces    keyspace.Map[datarecord.Groups]     = layout.Places
+	Owed          keyspace.Map[datarecord.Group]      = layout.Owed
+	lockQueues    keyspace.Map[string]                = layout.Locks
 )
 
 // A Cache is a copy of the keys that rollouts depend on.
@@ -85,7 +86,7 @@ func New() *Cache {
 		keys.Specs.Into(&m.Groups), keys.Rollouts.Into(&m.Rollouts), keys.Pauses.Into(&m.Pauses), keys.Progress.Into(&m.Progress),
 		registry.Nodes.IntoAs(&m.Nodes, WithFacts), registry.Live.Into(&m.Live),
 		keys.Bars.Into(&m.Bars), keys.Baselines.Into(&m.Baselines), keys.FollowState.Into(&m.Followed),
-		Claims.Into(&m.Claims), ImageWarnings.Into(&m.Warnings), Runs.Into(&m.Runs), Backups.Into(&m.Backups),
+		transfer.Claims.Into(&m.Claims), ImageWarnings.Into(&m.Warnings), runs.Records.Into(&m.Runs), runs.Setting.Into(&m.Backups),
 		NodePlaces.Into(&m.Places), Owed.Into((*map[string]datarecord.Group)(&m.Debts)), lockQueues.Into(&m.Queued),
 	)
 	m.Ranges = []keyspace.Range{keyspace.Prefix(layout.Rollouts), registry.Nodes.Range(), registry.Live.Range()}

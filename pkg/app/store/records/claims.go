@@ -7,23 +7,18 @@ import (
 	clientv3 "go.etcd.io/etcd/client/v3"
 
 	"github.com/corebox-os/corebox/pkg/app/backup/transfer"
+	"github.com/corebox-os/corebox/pkg/cluster/keyspace"
 	"github.com/corebox-os/corebox/pkg/control/keys"
 	"github.com/corebox-os/corebox/pkg/control/rollout"
-	"github.com/corebox-os/corebox/pkg/model/layout"
 	"github.com/corebox-os/corebox/pkg/model/project"
 )
 
 // ReadGoal returns the revision in effect, and the group's claim at the same moment.
 func ReadGoal(ctx context.Context, store clientv3.KV, group string) (goal rollout.Revision, claim transfer.Claim, err error) {
-	reply, err := keys.Commit(ctx, store, nil, clientv3.OpGet(transfer.ClaimKey(group)), clientv3.OpGet(layout.Specs+group), clientv3.OpGet(layout.GroupRollouts+group))
-	if err != nil {
-		return goal, claim, err
-	}
 	c := New()
-	for _, response := range reply.Responses {
-		for _, kv := range response.GetResponseRange().Kvs {
-			c.Put(string(kv.Key), kv.Value, kv.ModRevision, false)
-		}
+	c.Ranges = []keyspace.Range{transfer.Claims.At(group).Range(), keys.Specs.At(group).Range(), keys.Rollouts.At(group).Range()}
+	if err := c.Load(ctx, store); err != nil {
+		return goal, claim, err
 	}
 	return c.InEffect(group), c.Claims[group], nil
 }

@@ -7,15 +7,13 @@ import (
 
 	"github.com/corebox-os/corebox/pkg/app/backup/transfer"
 	"github.com/corebox-os/corebox/pkg/control/keys"
-	"github.com/corebox-os/corebox/pkg/control/rollout"
-	"github.com/corebox-os/corebox/pkg/model/layout"
 	"github.com/corebox-os/corebox/pkg/model/project"
 )
 
 // DefinitionOf returns what a snapshot records of the document that a node runs, without its services.
 func DefinitionOf(ctx context.Context, store clientv3.KV, group, document string) (d transfer.Definition, err error) {
-	var history rollout.Group
-	if err := keys.GetJSON(ctx, store, layout.Specs+group, &history); err != nil {
+	history, err := keys.Specs.At(group).Get(ctx, store)
+	if err != nil {
 		return d, err
 	}
 	for _, r := range history.Revisions {
@@ -23,7 +21,7 @@ func DefinitionOf(ctx context.Context, store clientv3.KV, group, document string
 			d.Revision = r.Number
 		}
 	}
-	text, err := keys.Get(ctx, store, string(keys.Document(group, document)))
+	text, err := keys.Document(group, document).Get(ctx, store)
 	if err != nil || text == nil { // a node may be far behind
 		return d, err
 	}

@@ -2,7 +2,6 @@ package records
 
 import (
 	"context"
-	"encoding/json"
 	"fmt"
 	"maps"
 	"slices"
@@ -10,6 +9,7 @@ import (
 
 	clientv3 "go.etcd.io/etcd/client/v3"
 
+	"github.com/corebox-os/corebox/pkg/cluster/keyspace"
 	"github.com/corebox-os/corebox/pkg/control/rollout"
 	"github.com/corebox-os/corebox/pkg/model/layout"
 	"github.com/corebox-os/corebox/pkg/model/project"
@@ -47,18 +47,22 @@ func ReadProxy(ctx context.Context, store clientv3.KV, groups []rollout.Status) 
 	return p, nil
 }
 
+const proxyReports keyspace.Map[map[string]project.Certificate] = layout.Runs + project.ProxyReports
+
+// ProxyReport has the certificates of one node's proxy, by name.
+func ProxyReport(node string) keyspace.Key[map[string]project.Certificate] {
+	return proxyReports.At(node + "/certificates")
+}
+
 // ReadProxyReports returns the last report of each node that has run the proxy, by node and name. It needs no quorum.
 func ReadProxyReports(ctx context.Context, store clientv3.KV) (map[string]map[string]project.Certificate, error) {
-	const prefix = layout.Runs + project.ProxyReports
-	reply, err := store.Get(ctx, prefix, clientv3.WithPrefix(), clientv3.WithSerializable())
+	all, err := proxyReports.FetchValues(ctx, store, keyspace.Stale())
 	if err != nil {
 		return nil, fmt.Errorf("cannot read the state of the proxy: %w", err)
 	}
 	reports := map[string]map[string]project.Certificate{}
-	for _, kv := range reply.Kvs {
-		var report map[string]project.Certificate
-		node, isReport := strings.CutSuffix(strings.TrimPrefix(string(kv.Key), prefix), "/certificates")
-		if isReport && json.Unmarshal(kv.Value, &report) == nil {
+	for name, report := range all {
+		if node, isReport := strings.CutSuffix(name, "/certificates"); isReport {
 			reports[node] = report
 		}
 	}
@@ -75,8 +79,7 @@ func PutInheritedSites(ctx context.Context, store clientv3.KV, application strin
 	for _, route := range routes {
 		report[route.Name()] = project.Certificate{Visit: project.Visit{HasAnswered: true}}
 	}
-	value, _ := json.Marshal(report) // no field can fail
-	if _, err := store.Put(ctx, layout.Runs+project.ProxyReports+inherited+application+"/certificates", string(value)); err != nil {
+	if err := ProxyReport(inherited+application).Set(ctx, store, report); err != nil {
 		return fmt.Errorf("cannot record its sites: %w", err)
 	}
 	return nil

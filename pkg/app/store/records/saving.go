@@ -10,7 +10,7 @@ import (
 	clientv3 "go.etcd.io/etcd/client/v3"
 
 	"github.com/corebox-os/corebox/pkg/app/backup/savedcluster"
-	"github.com/corebox-os/corebox/pkg/control/keys"
+	"github.com/corebox-os/corebox/pkg/cluster/keyspace"
 	"github.com/corebox-os/corebox/pkg/model/layout"
 	"github.com/corebox-os/corebox/pkg/model/project"
 )
@@ -51,7 +51,7 @@ func SavingIn(reply *clientv3.TxnResponse) Saving {
 
 // ReadSaving asks a quorum.
 func ReadSaving(ctx context.Context, store clientv3.KV) (Saving, error) {
-	reply, err := keys.Commit(ctx, store, nil, SavingReads()...)
+	reply, err := keyspace.Request(ctx, store, nil, SavingReads()...)
 	if err != nil {
 		return Saving{}, fmt.Errorf("cannot read when the cluster was saved: %w", err)
 	}

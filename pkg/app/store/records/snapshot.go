@@ -12,7 +12,7 @@ import (
 	clientv3 "go.etcd.io/etcd/client/v3"
 	"google.golang.org/grpc"
 
-	"github.com/corebox-os/corebox/pkg/control/keys"
+	"github.com/corebox-os/corebox/pkg/cluster/keyspace"
 	"github.com/corebox-os/corebox/pkg/model/layout"
 )
 
@@ -46,7 +46,7 @@ func readPrefixes(ctx context.Context, store clientv3.KV, prefixes []string, opt
 	for _, prefix := range prefixes {
 		ops = append(ops, clientv3.OpGet(prefix, append([]clientv3.OpOption{clientv3.WithPrefix()}, options...)...))
 	}
-	reply, err := keys.Commit(ctx, store, nil, ops...)
+	reply, err := keyspace.Request(ctx, store, nil, ops...)
 	if err != nil {
 		return nil, fmt.Errorf("cannot read the groups: %w", err)
 	}

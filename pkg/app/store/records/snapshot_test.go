@@ -8,8 +8,9 @@ import (
 	"github.com/stretchr/testify/require"
 	clientv3 "go.etcd.io/etcd/client/v3"
 
+	"github.com/corebox-os/corebox/pkg/cluster/keyspace"
+	"github.com/corebox-os/corebox/pkg/cluster/registry"
 	"github.com/corebox-os/corebox/pkg/cluster/storetest"
-	"github.com/corebox-os/corebox/pkg/control/keys"
 	"github.com/corebox-os/corebox/pkg/model/layout"
 	"github.com/corebox-os/corebox/pkg/testbed/need"
 )
@@ -51,9 +52,9 @@ func TestASnapshotRefusesWhatItHasNotRead(t *testing.T) {
 		"a limit":        clientv3.OpGet(layout.Nodes, clientv3.WithPrefix(), clientv3.WithLimit(2)),
 		"a write":        clientv3.OpPut(layout.Nodes+"n1", "{}"),
 	} {
-		_, err := keys.Commit(t.Context(), snapshot, nil, op)
+		_, err := keyspace.Request(t.Context(), snapshot, nil, op)
 		require.ErrorContains(t, err, "a snapshot of the store cannot", name)
 	}
-	_, err = keys.Commit(t.Context(), snapshot, []clientv3.Cmp{keys.Unchanged(layout.Nodes+"n1", 0)})
+	_, err = keyspace.Request(t.Context(), snapshot, []clientv3.Cmp{registry.Nodes.At("n1").Absent()})
 	require.ErrorContains(t, err, "a snapshot of the store cannot")
 }

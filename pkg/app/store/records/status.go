@@ -8,6 +8,7 @@ import (
 	clientv3 "go.etcd.io/etcd/client/v3"
 
 	"github.com/corebox-os/corebox/pkg/base/clock"
+	"github.com/corebox-os/corebox/pkg/cluster/keyspace"
 	"github.com/corebox-os/corebox/pkg/cluster/mirror"
 	"github.com/corebox-os/corebox/pkg/control/rollout"
 )
@@ -22,7 +23,7 @@ func (e UnknownError) Error() string {
 // List returns all groups, deleted and orphaned groups too, sorted by name. It needs neither a quorum nor
 // more than the reader role.
 func List(ctx context.Context, store clientv3.KV) ([]rollout.Status, error) {
-	return list(ctx, store, clientv3.WithSerializable())
+	return list(ctx, store, keyspace.Stale())
 }
 
 // ListCurrent is List through a quorum, so its result is not stale.
