@@ -41,7 +41,7 @@ func (e *enrollment) spend() error {
 		return refuse(Denied, "the token is spent: it was for %d node(s)", e.ticket.Uses)
 	}
 	e.ticket.Used++
-	put(e.c, layout.Tokens+e.ticket.ID, e.ticket)
+	e.c.add(tokenKeys.At(e.ticket.ID).Put(e.ticket))
 	return nil
 }
 

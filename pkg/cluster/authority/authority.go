@@ -5,20 +5,31 @@ package authority
 
 import (
 	"context"
-	"encoding/json"
 	"errors"
-	"fmt"
 	"time"
 
 	clientv3 "go.etcd.io/etcd/client/v3"
 
 	"github.com/corebox-os/corebox/pkg/cluster/events"
+	"github.com/corebox-os/corebox/pkg/cluster/keyspace"
 	"github.com/corebox-os/corebox/pkg/cluster/pki"
 	"github.com/corebox-os/corebox/pkg/cluster/registry"
 	"github.com/corebox-os/corebox/pkg/cluster/trust"
 	"github.com/corebox-os/corebox/pkg/kv/v2store"
 	"github.com/corebox-os/corebox/pkg/model/layout"
 )
+
+const (
+	tokenKeys      keyspace.Map[*Ticket]     = layout.Tokens
+	credentialKeys keyspace.Map[Credential]  = layout.Credentials
+	exposedKeys    keyspace.Map[fingerprint] = layout.Exposed
+	expectedKeys   keyspace.Map[string]      = layout.Expected
+	escrowKeys     keyspace.Map[[]byte]      = layout.Escrow
+	portsClosedKey keyspace.Key[string]      = layout.PortsClosed
+)
+
+// A fingerprint of a CA is stored as a string of JSON.
+type fingerprint string
 
 // An Authority acts on a store.
 type Authority struct {
@@ -53,7 +64,7 @@ func (a Authority) read(ctx context.Context, options ...clientv3.OpOption) (snap
 	if err != nil {
 		return snapshot{}, err
 	}
-	ca, err := registry.ReadCA(ctx, a.Store, clientv3.WithRev(keys.Revision), clientv3.WithSerializable())
+	ca, err := registry.ReadCA(ctx, a.Store, keyspace.AtRevision(keys.Revision), keyspace.Stale())
 	return snapshot{revision: keys.Revision, settings: keys.Settings, trust: keys.Trust, ca: ca}, err
 }
 
@@ -67,15 +78,11 @@ type change struct {
 	isQuiet bool
 }
 
-func put[T any](c *change, key string, value T) {
-	data, err := json.Marshal(value)
-	c.ops = append(c.ops, clientv3.OpPut(key, string(data)))
-	c.err = errors.Join(c.err, err)
-}
+func (c *change) add(writes ...keyspace.Write) { c.ops = append(c.ops, writes...) }
 
 func (c *change) putCA(ca *pki.CA) {
 	text, err := ca.Encode()
-	c.ops = append(c.ops, clientv3.OpPut(layout.CAKeys, text))
+	c.add(registry.CAKey.Put(text))
 	c.err = errors.Join(c.err, err)
 }
 
@@ -84,11 +91,7 @@ func (c *change) putTrust(s *snapshot) {
 	sealed, err := trust.Seal(s.trust, s.ca)
 	s.trust = sealed
 	c.err = errors.Join(c.err, err)
-	put(c, layout.Trust, sealed)
-}
-
-func (c *change) delete(key string, options ...clientv3.OpOption) {
-	c.ops = append(c.ops, clientv3.OpDelete(key, options...))
+	c.add(registry.TrustKey.Put(sealed))
 }
 
 // update commits what decide makes of the current state, and repeats that if the state has changed.
@@ -107,7 +110,7 @@ func (a Authority) update(ctx context.Context, decide func(*snapshot, *change) e
 		}
 		var unchanged []clientv3.Cmp
 		for _, prefix := range []string{layout.Settings, layout.Trust, layout.Nodes, layout.Credentials, layout.Secrets} {
-			unchanged = append(unchanged, clientv3.Compare(clientv3.ModRevision(prefix).WithPrefix(), "<", s.revision+1))
+			unchanged = append(unchanged, keyspace.Map[[]byte](prefix).NoneAfter(s.revision))
 		}
 		if c.guards != nil {
 			unchanged = c.guards
@@ -116,24 +119,17 @@ func (a Authority) update(ctx context.Context, decide func(*snapshot, *change) e
 		if c.isQuiet {
 			writing = events.Quiet(ctx)
 		}
-		reply, err := a.Store.Txn(writing).If(unchanged...).Then(c.ops...).Commit()
-		if err != nil || reply.Succeeded {
+		if err := keyspace.Commit(writing, a.Store, unchanged, c.ops...); !errors.Is(err, keyspace.ErrConflict) {
 			return s, err
 		}
 	}
 }
 
-// list decodes the values below a prefix.
-func list[T any](ctx context.Context, store clientv3.KV, prefix string) ([]T, error) {
-	reply, err := store.Get(ctx, prefix, clientv3.WithPrefix())
-	if err != nil {
+// list fails if a value is damaged.
+func list[T any](ctx context.Context, store clientv3.KV, m keyspace.Map[T]) ([]T, error) {
+	values := []T{}
+	if _, err := m.To(&values).Fetch(ctx, store); err != nil {
 		return nil, err
-	}
-	values := make([]T, len(reply.Kvs))
-	for i, kv := range reply.Kvs {
-		if err := json.Unmarshal(kv.Value, &values[i]); err != nil {
-			return nil, fmt.Errorf("cannot decode %s: %w", kv.Key, err)
-		}
 	}
 	return values, nil
 }
@@ -144,38 +140,29 @@ func (a Authority) Found(ctx context.Context, ca *pki.CA, g Grant, ticket *Ticke
 	if err != nil {
 		return err
 	}
-	stored, err := a.Store.Get(ctx, layout.CAKeys)
-	if err != nil {
+	stored, err := registry.CAKey.FetchValue(ctx, a.Store)
+	if err != nil || stored == secret {
 		return err
-	}
-	founded := len(stored.Kvs) > 0 && string(stored.Kvs[0].Value) == secret
-	if founded {
-		return nil
 	}
 	if err := a.placeOnlyMember(ctx, g.Node.Address); err != nil {
 		return err
 	}
 	// Until the policy took effect, anybody could write these.
-	var stale change
-	stale.delete(layout.Root, clientv3.WithPrefix())
-	stale.delete(v2store.Directories+layout.Reserved, clientv3.WithPrefix())
+	stale := []keyspace.Write{keyspace.Map[[]byte](layout.Root).DeleteAll(), keyspace.Map[[]byte](v2store.Directories + layout.Reserved).DeleteAll()}
 	for _, path := range []string{"", "/", layout.Reserved[:len(layout.Reserved)-1]} {
-		stale.delete(v2store.Directories + path)
+		stale = append(stale, keyspace.Key[[]byte](v2store.Directories+path).Delete())
 	}
-	if _, err := a.Store.Txn(ctx).Then(stale.ops...).Commit(); err != nil {
+	if err := keyspace.Commit(ctx, a.Store, nil, stale...); err != nil {
 		return err
 	}
-	c := change{ops: []clientv3.Op{clientv3.OpPut(layout.FormatKey, layout.Format)}}
+	c := change{ops: []keyspace.Write{registry.FormatKey.Put(layout.Format)}}
 	c.putCA(ca)
-	put(&c, layout.Settings, g.Settings)
-	put(&c, layout.Trust, g.Trust)
-	put(&c, layout.Nodes+g.Node.Name, g.Node)
+	c.add(registry.SettingsKey.Put(g.Settings), registry.TrustKey.Put(g.Trust), registry.Nodes.At(g.Node.Name).Put(g.Node))
 	if ticket != nil {
-		put(&c, layout.Tokens+ticket.ID, ticket)
+		c.add(tokenKeys.At(ticket.ID).Put(ticket))
 	}
 	if c.err != nil {
 		return c.err
 	}
-	_, err = a.Store.Txn(ctx).Then(c.ops...).Commit()
-	return err
+	return keyspace.Commit(ctx, a.Store, nil, c.ops...)
 }

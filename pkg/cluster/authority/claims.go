@@ -9,6 +9,7 @@ import (
 	"go.etcd.io/etcd/api/v3/mvccpb"
 	clientv3 "go.etcd.io/etcd/client/v3"
 
+	"github.com/corebox-os/corebox/pkg/cluster/keyspace"
 	"github.com/corebox-os/corebox/pkg/cluster/registry"
 	"github.com/corebox-os/corebox/pkg/model/layout"
 )
@@ -37,7 +38,7 @@ func (e *enrollment) claim() {
 	}
 	keys := claims(e.node)
 	for _, key := range keys {
-		e.c.ops = append(e.c.ops, clientv3.OpPut(key, ""))
+		e.c.add(keyspace.Key[string](key).Put(""))
 	}
 	joinsOnly := !e.known() && !e.request.Member && !e.settingsChanged && !e.trustChanged
 	if !joinsOnly {
@@ -45,7 +46,7 @@ func (e *enrollment) claim() {
 	}
 	e.c.guards = e.ticket.spendable()
 	for _, key := range append(keys, layout.Nodes+e.node.Name, layout.Settings, layout.Trust, layout.CAKeys) {
-		e.c.guards = append(e.c.guards, clientv3.Compare(clientv3.ModRevision(key), "<", e.s.revision+1))
+		e.c.guards = append(e.c.guards, keyspace.Key[[]byte](key).NotAfter(e.s.revision))
 	}
 }
 

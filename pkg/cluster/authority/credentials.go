@@ -103,10 +103,10 @@ func (a Authority) issue(ctx context.Context, record Credential, ttl time.Durati
 		old, err := a.Credentials(ctx)
 		for _, o := range old {
 			if o.isForgotten(a.Now()) && len(c.ops) < maxPruned {
-				c.delete(layout.Credentials + o.ID)
+				c.add(credentialKeys.At(o.ID).Delete())
 			}
 		}
-		put(c, layout.Credentials+record.ID, record)
+		c.add(credentialKeys.At(record.ID).Put(record))
 		return err
 	})
 	if err != nil {
@@ -128,7 +128,7 @@ func (a Authority) issue(ctx context.Context, record Credential, ttl time.Durati
 
 // Credentials lists the client certificates that were not revoked.
 func (a Authority) Credentials(ctx context.Context) ([]Credential, error) {
-	return list[Credential](ctx, a.Store, layout.Credentials)
+	return list(ctx, a.Store, credentialKeys)
 }
 
 // Review is Credentials, with a status that says whether each still works.
@@ -170,7 +170,7 @@ func (a Authority) Revoke(ctx context.Context, which string) (total int, err err
 				meant := record.Name == which || record.ID == which
 				if meant && count < maxPruned {
 					a.revoke(s, record.ID, record.Expires)
-					c.delete(layout.Credentials + record.ID)
+					c.add(credentialKeys.At(record.ID).Delete())
 					count++
 				}
 			}

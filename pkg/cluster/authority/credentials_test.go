@@ -48,7 +48,7 @@ func TestWhatIsIssued(t *testing.T) {
 			const many = maxPruned + 2
 			var c change
 			for i := range many {
-				put(&c, fmt.Sprint(layout.Credentials, i), Credential{ID: fmt.Sprint(i), Name: "alice"})
+				c.add(credentialKeys.At(fmt.Sprint(i)).Put(Credential{ID: fmt.Sprint(i), Name: "alice"}))
 			}
 			before := get(f.Store.Txn(f.ctx).Then(c.ops...).Commit()).Header.Revision
 			f.check(get(f.Revoke(f.ctx, "alice")) == many && len(f.state().trust.Revoked) == many, "some are left")

@@ -10,9 +10,8 @@ import (
 	"strings"
 	"time"
 
-	clientv3 "go.etcd.io/etcd/client/v3"
-
 	"github.com/corebox-os/corebox/pkg/cluster/events"
+	"github.com/corebox-os/corebox/pkg/cluster/keyspace"
 	"github.com/corebox-os/corebox/pkg/cluster/pki"
 	"github.com/corebox-os/corebox/pkg/cluster/reach"
 	"github.com/corebox-os/corebox/pkg/cluster/registry"
@@ -167,10 +166,10 @@ func (e *enrollment) decide(ctx context.Context) error {
 		}
 	}
 	if !reflect.DeepEqual(e.node, e.stored) {
-		put(e.c, layout.Nodes+e.node.Name, e.node)
+		e.c.add(registry.Nodes.At(e.node.Name).Put(e.node))
 	}
 	if e.settingsChanged {
-		put(e.c, layout.Settings, e.s.settings)
+		e.c.add(registry.SettingsKey.Put(e.s.settings))
 	}
 	if e.trustChanged || e.s.trust.Seal == nil {
 		e.c.putTrust(e.s)
@@ -184,7 +183,7 @@ var errNoQuorum = errors.New("the cluster has no quorum")
 // renewWithoutQuorum decides from the local replica, and changes nothing: certificates must not
 // wait for a quorum that may be waiting for them.
 func (a Authority) renewWithoutQuorum(ctx context.Context, r Request, who holder) (Grant, error) {
-	s, err := a.read(ctx, clientv3.WithSerializable())
+	s, err := a.read(ctx, keyspace.Stale())
 	if err != nil {
 		return Grant{}, err
 	}
@@ -200,7 +199,7 @@ func (a Authority) renewWithoutQuorum(ctx context.Context, r Request, who holder
 			return Grant{}, errNoQuorum
 		}
 	}
-	n, _, err := registry.Get(ctx, a.Store, r.Name, clientv3.WithSerializable())
+	n, _, err := registry.Get(ctx, a.Store, r.Name, keyspace.Stale())
 	unchanged := err == nil && n.ID == who.id && n.Address == r.Address
 	lockedOut := n.KeySerial < s.trust.Lockout
 	if !unchanged || lockedOut || n.Leaving || s.awaitsDemotion(n) {
@@ -231,7 +230,7 @@ func (r Request) check(now time.Time) error {
 func (a Authority) hasQuorum(ctx context.Context) bool {
 	ctx, cancel := context.WithTimeout(ctx, quorumWait)
 	defer cancel()
-	_, err := a.Store.Get(ctx, layout.FormatKey)
+	_, err := registry.FormatKey.Fetch(ctx, a.Store)
 	return err == nil
 }
 

@@ -2,20 +2,18 @@ package authority
 
 import (
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"maps"
 	"slices"
-	"strings"
 	"time"
 
 	clientv3 "go.etcd.io/etcd/client/v3"
 
+	"github.com/corebox-os/corebox/pkg/cluster/keyspace"
 	"github.com/corebox-os/corebox/pkg/cluster/pki"
 	"github.com/corebox-os/corebox/pkg/cluster/registry"
 	"github.com/corebox-os/corebox/pkg/cluster/trust"
-	"github.com/corebox-os/corebox/pkg/model/layout"
 )
 
 // A replica's disk keeps the CA's key when the replica is removed or demoted. So the same transaction makes a new CA,
@@ -34,15 +32,15 @@ func (e Exposure) canEnd() bool { return len(e.Nodes) > 0 && len(e.Dependents) =
 
 // replaceExposedCA is for the transaction that takes a node's replica away. The caller writes the trust.
 func (a Authority) replaceExposedCA(s *snapshot, c *change, node string) error {
-	put(c, layout.Exposed+node, trust.Signer(s.trust))
+	c.add(exposedKeys.At(node).Put(fingerprint(trust.Signer(s.trust))))
 	return a.rotate(s, c)
 }
 
 // judgeExposure takes the values below layout.Exposed by node.
-func judgeExposure(t registry.Trust, exposed map[string]string, credentials []Credential, now time.Time) (e Exposure) {
+func judgeExposure(t registry.Trust, exposed map[string]fingerprint, credentials []Credential, now time.Time) (e Exposure) {
 	trusted := trust.Trusted(t)
 	for _, node := range slices.Sorted(maps.Keys(exposed)) {
-		if slices.Contains(trusted, exposed[node]) {
+		if slices.Contains(trusted, string(exposed[node])) {
 			e.Nodes = append(e.Nodes, node)
 		}
 	}
@@ -69,35 +67,15 @@ func judgeExposure(t registry.Trust, exposed map[string]string, credentials []Cr
 
 // ReadExposure works for every role.
 func ReadExposure(ctx context.Context, store clientv3.KV, now time.Time, options ...clientv3.OpOption) (Exposure, error) {
-	below := append([]clientv3.OpOption{clientv3.WithPrefix()}, options...)
-	reply, err := store.Txn(ctx).Then(
-		clientv3.OpGet(layout.Trust, options...), clientv3.OpGet(layout.Exposed, below...), clientv3.OpGet(layout.Credentials, below...),
-	).Commit()
-	if err != nil {
+	// What cannot be decoded counts as absent. The nodes report a damaged trust.
+	var t keyspace.Entry[registry.Trust]
+	var exposures []keyspace.Entry[fingerprint]
+	var credentials []keyspace.Entry[Credential]
+	queries := []keyspace.Query{registry.TrustKey.ToEntry(&t), exposedKeys.ToEntries(&exposures), credentialKeys.ToEntries(&credentials)}
+	if _, err := keyspace.FetchAll(ctx, store, queries, options...); err != nil {
 		return Exposure{}, fmt.Errorf("cannot read the CAs: %w", err)
 	}
-	var t registry.Trust
-	var credentials []Credential
-	exposed := map[string]string{}
-	for _, response := range reply.Responses {
-		for _, kv := range response.GetResponseRange().Kvs {
-			// What cannot be decoded counts as absent. The nodes report a damaged trust.
-			node, isExposure := strings.CutPrefix(string(kv.Key), layout.Exposed)
-			switch {
-			case string(kv.Key) == layout.Trust:
-				_ = json.Unmarshal(kv.Value, &t)
-			case isExposure:
-				var ca string
-				_ = json.Unmarshal(kv.Value, &ca)
-				exposed[node] = ca
-			default:
-				var c Credential
-				_ = json.Unmarshal(kv.Value, &c)
-				credentials = append(credentials, c)
-			}
-		}
-	}
-	return judgeExposure(t, exposed, credentials, now), nil
+	return judgeExposure(t.Value, keyspace.Values(exposures), slices.Collect(maps.Values(keyspace.Values(credentials))), now), nil
 }
 
 // RetireExposed retires the earlier CAs if a former replica has the key of one, and no credentials depend on them.

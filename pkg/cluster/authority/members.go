@@ -104,7 +104,7 @@ func (a Authority) remove(ctx context.Context, t target) (registry.Node, error) 
 			}
 		}
 		a.evict(s, c, n)
-		put(c, layout.Settings, s.settings)
+		c.add(registry.SettingsKey.Put(s.settings))
 		c.putTrust(s)
 		return nil
 	})
@@ -124,7 +124,7 @@ func (a Authority) unseat(ctx context.Context, t target, mark func(n *registry.N
 			return fmt.Errorf("%s holds the only replica of the store", name)
 		}
 		mark(&n, true)
-		put(c, layout.Nodes+name, n)
+		c.add(registry.Nodes.At(name).Put(n))
 		return nil
 	})
 	if err != nil {
@@ -144,9 +144,7 @@ func (a Authority) unseat(ctx context.Context, t target, mark func(n *registry.N
 // evict deletes a node's keys and revokes its certificates. The caller writes the settings and the trust.
 func (a Authority) evict(s *snapshot, c *change, n registry.Node) {
 	a.dismiss(s, n)
-	c.delete(layout.Nodes + n.Name)
-	c.delete(layout.Live + n.Name)
-	c.delete(layout.Escrow + n.Name)
+	c.add(registry.Nodes.At(n.Name).Delete(), registry.Live.At(n.Name).Delete(), escrowKeys.At(n.Name).Delete())
 }
 
 // dismiss is evict for a node whose record is about to be overwritten.

@@ -2,7 +2,6 @@ package authority
 
 import (
 	"context"
-	"encoding/json"
 	"net/netip"
 	"time"
 
@@ -53,14 +52,11 @@ func (e *enrollment) checkClone(ctx context.Context) error {
 	if r.Member && missed > 0 {
 		return refuse(Expelled, "cloned identity: a copy of this node's disk has taken over as %s at %s", n.Name, n.Address)
 	}
-	live, err := e.Store.Get(ctx, layout.Live+n.Name)
-	if err != nil || len(live.Kvs) == 0 {
+	live, err := registry.Live.At(n.Name).Fetch(ctx, e.Store)
+	if err != nil || !live.Exists() {
 		return err
 	}
-	var status registry.Status
-	readable := json.Unmarshal(live.Kvs[0].Value, &status) == nil
-	expires := live.Kvs[0].Lease != 0
-	otherBoot := readable && expires && status.BootID != r.BootID
+	otherBoot := !live.IsDamaged && live.Lease != 0 && live.Value.BootID != r.BootID
 	switch {
 	case !otherBoot:
 		return nil

@@ -2,7 +2,7 @@ package authority
 
 import (
 	"context"
-	"encoding/json"
+	"errors"
 	"fmt"
 	"net/netip"
 	"slices"
@@ -11,6 +11,7 @@ import (
 	clientv3 "go.etcd.io/etcd/client/v3"
 
 	"github.com/corebox-os/corebox/pkg/base/clock"
+	"github.com/corebox-os/corebox/pkg/cluster/keyspace"
 	"github.com/corebox-os/corebox/pkg/cluster/registry"
 	"github.com/corebox-os/corebox/pkg/model/layout"
 )
@@ -95,16 +96,16 @@ func DemandPrefixes() []string {
 
 // Demand reads who needs the ports of a node.
 func (a Authority) Demand(ctx context.Context, node string) (Demand, error) {
-	first, err := a.Store.Get(ctx, layout.Expected, clientv3.WithPrefix(), clientv3.WithCountOnly())
+	var c callers
+	revision, err := expectedKeys.Range().ToCount(&c.expected).Fetch(ctx, a.Store)
 	if err != nil {
 		return Demand{}, err
 	}
-	c := callers{expected: first.Count}
 	c.tickets, err = a.Tickets(ctx) // BEFORE the nodes, because a join turns a token into a node
 	if err != nil {
 		return Demand{}, err
 	}
-	c.nodes, err = list[registry.Node](ctx, a.Store, layout.Nodes)
+	c.nodes, err = list(ctx, a.Store, registry.Nodes)
 	if err != nil {
 		return Demand{}, err
 	}
@@ -113,7 +114,7 @@ func (a Authority) Demand(ctx context.Context, node string) (Demand, error) {
 		return Demand{}, err
 	}
 	d := c.demand(node, a.Now())
-	d.revision = first.Header.Revision
+	d.revision = revision
 	return d, nil
 }
 
@@ -121,18 +122,19 @@ func (a Authority) Demand(ctx context.Context, node string) (Demand, error) {
 func (a Authority) AnnounceClosing(ctx context.Context, d Demand, version string) (bool, error) {
 	var unchanged []clientv3.Cmp
 	for _, prefix := range DemandPrefixes() {
-		unchanged = append(unchanged, clientv3.Compare(clientv3.ModRevision(prefix).WithPrefix(), "<", d.revision+1))
+		unchanged = append(unchanged, keyspace.Map[[]byte](prefix).NoneAfter(d.revision))
 	}
-	isAnnounced := clientv3.Compare(clientv3.Value(layout.PortsClosed), "=", version)
-	announce := clientv3.OpTxn([]clientv3.Cmp{isAnnounced}, nil, []clientv3.Op{clientv3.OpPut(layout.PortsClosed, version)})
-	reply, err := a.Store.Txn(ctx).If(unchanged...).Then(announce).Commit()
-	return err == nil && reply.Succeeded, err
+	announce := keyspace.Unless(portsClosedKey.Has(version), portsClosedKey.Put(version))
+	err := keyspace.Commit(ctx, a.Store, unchanged, announce)
+	if errors.Is(err, keyspace.ErrConflict) {
+		return false, nil
+	}
+	return err == nil, err
 }
 
 // AnnounceOpen undoes AnnounceClosing.
 func (a Authority) AnnounceOpen(ctx context.Context) error {
-	_, err := a.Store.Delete(ctx, layout.PortsClosed)
-	return err
+	return portsClosedKey.Remove(ctx, a.Store)
 }
 
 // awaitPorts follows the commit of a new caller. It returns when the firewall admits that caller.
@@ -159,19 +161,16 @@ func (a Authority) awaitPorts(ctx context.Context, settings registry.Settings) e
 }
 
 func (a Authority) hasClosedPorts(ctx context.Context, node string) (bool, error) {
-	reply, err := a.Store.Txn(ctx).Then(clientv3.OpGet(layout.PortsClosed), clientv3.OpGet(layout.Live+node)).Commit()
-	if err != nil {
+	var closed keyspace.Entry[string]
+	var live keyspace.Entry[registry.Status]
+	_, err := keyspace.FetchAll(ctx, a.Store, []keyspace.Query{portsClosedKey.ToEntry(&closed), registry.Live.At(node).ToEntry(&live)})
+	if err != nil || !closed.Exists() {
 		return false, err
 	}
-	closed, live := reply.Responses[0].GetResponseRange().Kvs, reply.Responses[1].GetResponseRange().Kvs
-	if len(closed) == 0 || len(live) == 0 {
-		return len(closed) > 0, nil
+	if live.IsDamaged {
+		return false, fmt.Errorf("cannot decode %s: %w", registry.Live.At(node), keyspace.ErrDamaged)
 	}
-	var status registry.Status
-	if err := json.Unmarshal(live[0].Value, &status); err != nil {
-		return false, fmt.Errorf("cannot decode %s: %w", live[0].Key, err)
-	}
-	return status.Version == string(closed[0].Value), nil
+	return !live.Exists() || live.Value.Version == closed.Value, nil
 }
 
 // ExpectServer opens the cluster's ports for a server that has no token yet, until the lease expires or is revoked.
@@ -181,7 +180,7 @@ func (a Authority) ExpectServer(ctx context.Context, ttl time.Duration) (clientv
 		return 0, err
 	}
 	s, err := a.update(ctx, func(_ *snapshot, c *change) error {
-		c.ops = append(c.ops, clientv3.OpPut(fmt.Sprintf("%s%x", layout.Expected, lease.ID), "", clientv3.WithLease(lease.ID)))
+		c.add(expectedKeys.At(fmt.Sprintf("%x", lease.ID)).PutUnder(lease.ID, ""))
 		return nil
 	})
 	if err != nil {
@@ -203,7 +202,7 @@ func (a Authority) SetRoute(ctx context.Context, which string, route Route) (int
 			for _, record := range meant {
 				if record.Route != route && len(c.ops) < maxPruned {
 					record.Route = route
-					put(c, layout.Credentials+record.ID, record)
+					c.add(credentialKeys.At(record.ID).Put(record))
 				}
 			}
 			isLeft = len(c.ops) == maxPruned

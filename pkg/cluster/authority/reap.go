@@ -5,10 +5,7 @@ import (
 	"maps"
 	"time"
 
-	clientv3 "go.etcd.io/etcd/client/v3"
-
 	"github.com/corebox-os/corebox/pkg/cluster/registry"
-	"github.com/corebox-os/corebox/pkg/model/layout"
 )
 
 // A fate is what reaping does with a node.
@@ -82,12 +79,12 @@ func (a Authority) reap(ctx context.Context, name string) (decided fate, err err
 		if err != nil {
 			return err
 		}
-		live, err := a.Store.Get(ctx, layout.Live+name, clientv3.WithCountOnly())
+		live, err := registry.Live.At(name).Range().Count(ctx, a.Store)
 		if err != nil {
 			return err
 		}
 		e := registry.Entry{Node: n}
-		if live.Count > 0 {
+		if live > 0 {
 			e.Status = &registry.Status{}
 		}
 		decided = fateOf(e, s.settings, a.Now())
@@ -95,10 +92,10 @@ func (a Authority) reap(ctx context.Context, name string) (decided fate, err err
 		switch decided {
 		case marked:
 			n.DownSince = a.Now().UTC()
-			put(c, layout.Nodes+name, n)
+			c.add(registry.Nodes.At(name).Put(n))
 		case cleared:
 			n.DownSince = time.Time{}
-			put(c, layout.Nodes+name, n)
+			c.add(registry.Nodes.At(name).Put(n))
 		case reaped:
 			a.evict(s, c, n)
 			c.putTrust(s)

@@ -11,7 +11,6 @@ import (
 
 	"github.com/corebox-os/corebox/pkg/cluster/local"
 	"github.com/corebox-os/corebox/pkg/cluster/pki"
-	"github.com/corebox-os/corebox/pkg/model/layout"
 )
 
 // keepRenewable is how long after their expiry the credentials of a context can still be renewed.
@@ -59,7 +58,7 @@ func (a Authority) Renew(ctx context.Context, certificate string) (b local.Bundl
 		if expires := now.Add(record.Renewal).UTC().Truncate(time.Second); expires.After(record.Expires) {
 			record.Expires = expires
 		}
-		put(c, layout.Credentials+id, record)
+		c.add(credentialKeys.At(id).Put(record))
 		return nil
 	})
 	if err != nil {

@@ -8,8 +8,6 @@ import (
 	"slices"
 	"time"
 
-	clientv3 "go.etcd.io/etcd/client/v3"
-
 	"github.com/corebox-os/corebox/pkg/cluster/pki"
 	"github.com/corebox-os/corebox/pkg/cluster/registry"
 	"github.com/corebox-os/corebox/pkg/cluster/trust"
@@ -112,10 +110,10 @@ func (a Authority) reconcile(ctx context.Context, known Testimony, credible func
 		}
 		if merged.CA != s.ca { // as in a rotation
 			c.putCA(merged.CA)
-			c.delete(layout.Tokens, clientv3.WithPrefix())
+			c.add(tokenKeys.DeleteAll())
 		}
 		s.ca, s.trust = merged.CA, merged.Trust
-		put(c, layout.Trust, s.trust)
+		c.add(registry.TrustKey.Put(s.trust))
 		return nil
 	})
 	if err != nil || !changed {
@@ -132,7 +130,7 @@ const repeatTime = time.Minute
 
 // repeatChanges repeats the removals and demotions that came after the backup.
 func (a Authority) repeatChanges(ctx context.Context, s snapshot) error {
-	nodes, err := list[registry.Node](ctx, a.Store, layout.Nodes)
+	nodes, err := list(ctx, a.Store, registry.Nodes)
 	if err != nil {
 		return err
 	}
@@ -167,7 +165,7 @@ func (a Authority) TakeOver(ctx context.Context, heir registry.Node, known Testi
 			return err
 		}
 		s.ca, s.trust = merged.CA, merged.Trust
-		nodes, err := list[registry.Node](ctx, a.Store, layout.Nodes)
+		nodes, err := list(ctx, a.Store, registry.Nodes)
 		if err != nil {
 			return err
 		}
@@ -183,11 +181,11 @@ func (a Authority) TakeOver(ctx context.Context, heir registry.Node, known Testi
 			}
 		}
 		a.recordSeat(s, heir, registry.SeatChange{})
-		put(c, layout.Nodes+heir.Name, heir)
-		put(c, layout.Settings, s.settings)
+		c.add(registry.Nodes.At(heir.Name).Put(heir))
+		c.add(registry.SettingsKey.Put(s.settings))
 		c.putCA(s.ca)
 		c.putTrust(s)
-		c.delete(layout.Tokens, clientv3.WithPrefix()) // the store has forgotten which were spent
+		c.add(tokenKeys.DeleteAll()) // the store has forgotten which were spent
 		return nil
 	})
 	if err != nil {
@@ -210,7 +208,7 @@ func (a Authority) succeed(s *snapshot, c *change, n, heir registry.Node) {
 	case n.ID == heir.ID:
 	case n.Name == heir.Name:
 		a.dismiss(s, n)
-		c.delete(layout.Live + n.Name)
+		c.add(registry.Live.At(n.Name).Delete())
 	case wasReplica && n.Address == heir.Address:
 		a.evict(s, c, n)
 	case n.Replica:
@@ -219,9 +217,9 @@ func (a Authority) succeed(s *snapshot, c *change, n, heir registry.Node) {
 			s.reserve(n.Name, registry.Lost)
 		}
 		n.Replica, n.Lost = false, true
-		put(c, layout.Nodes+n.Name, n)
+		c.add(registry.Nodes.At(n.Name).Put(n))
 		// The store has renewed every lease, so a dead node would show as healthy. A live one reports the new trust, and so registers again.
-		c.delete(layout.Live + n.Name)
+		c.add(registry.Live.At(n.Name).Delete())
 	}
 }
 

@@ -13,7 +13,6 @@ import (
 	"github.com/corebox-os/corebox/pkg/cluster/pki"
 	"github.com/corebox-os/corebox/pkg/cluster/registry"
 	"github.com/corebox-os/corebox/pkg/cluster/trust"
-	"github.com/corebox-os/corebox/pkg/model/layout"
 )
 
 // Rotate makes a new CA the signer and ends all tokens. Earlier CAs stay trusted unless retire
@@ -42,7 +41,7 @@ func (a Authority) rotate(s *snapshot, c *change) error {
 	s.ca, s.trust.CAs = ca, pki.Encode(ca.Cert)+s.trust.CAs
 	a.advance(s)
 	c.putCA(ca)
-	c.delete(layout.Tokens, clientv3.WithPrefix())
+	c.add(tokenKeys.DeleteAll())
 	return nil
 }
 
@@ -58,7 +57,7 @@ func (a Authority) Retire(ctx context.Context) (int64, error) {
 func (a Authority) retireEarlier(s *snapshot, c *change) {
 	if len(trust.Trusted(s.trust)) > 1 {
 		s.retire()
-		c.delete(layout.Exposed, clientv3.WithPrefix())
+		c.add(exposedKeys.DeleteAll())
 		a.advance(s)
 		c.putTrust(s)
 	}
@@ -77,7 +76,7 @@ func (a Authority) Rekey(ctx context.Context) (down []string, err error) {
 		a.advance(s)
 		s.trust.Rekey = s.trust.Serial
 		c.putTrust(s)
-		c.delete(layout.Tokens, clientv3.WithPrefix())
+		c.add(tokenKeys.DeleteAll())
 		return nil
 	})
 	if err != nil {

@@ -7,7 +7,6 @@ import (
 
 	"github.com/corebox-os/corebox/pkg/cluster/registry"
 	"github.com/corebox-os/corebox/pkg/cluster/trust"
-	"github.com/corebox-os/corebox/pkg/model/layout"
 )
 
 // Configure changes the cluster's settings with edit, and returns them.
@@ -20,7 +19,7 @@ func (a Authority) Configure(ctx context.Context, edit func(*registry.Settings))
 		if seats := s.settings.Seats(); seats > s.settings.MaxReplicas {
 			return fmt.Errorf("%d nodes have or are due a replica: choose which of them lose it, with 'sudo nodectl demote NODE'", seats)
 		}
-		put(c, layout.Settings, s.settings)
+		c.add(registry.SettingsKey.Put(s.settings))
 		return nil
 	})
 	if err == nil && s.settings.ReapAfter == 0 {
@@ -38,7 +37,7 @@ func (a Authority) Promote(ctx context.Context, name string) error {
 		if err != nil {
 			return err
 		}
-		live, err := a.Store.Get(ctx, layout.Live+name)
+		live, err := registry.Live.At(name).Fetch(ctx, a.Store)
 		switch {
 		case err != nil:
 			return err
@@ -48,14 +47,14 @@ func (a Authority) Promote(ctx context.Context, name string) error {
 			return fmt.Errorf("the demotion of %s is unfinished: repeat 'sudo nodectl demote %[1]s' first", name)
 		case n.Replica:
 			return nil
-		case len(live.Kvs) == 0:
+		case !live.Exists():
 			return fmt.Errorf("%s is down", name)
 		}
 		n.WatchOnly = false
 		s.reserve(name, registry.Promoted)
 		s.settings.MaxReplicas = max(s.settings.MaxReplicas, s.settings.Seats())
-		put(c, layout.Nodes+name, n)
-		put(c, layout.Settings, s.settings)
+		c.add(registry.Nodes.At(name).Put(n))
+		c.add(registry.SettingsKey.Put(s.settings))
 		a.recordSeat(s, n, registry.SeatChange{})
 		c.putTrust(s)
 		return s.settings.Check()
@@ -82,12 +81,12 @@ func (a Authority) Promote(ctx context.Context, name string) error {
 // If all replicas were taken it lowers their number, so that no other node gets the CA's key in
 // passing. It rotates the CA as Remove does. It waits until a running node has followed. An interrupted demotion is finished by repeating it.
 func (a Authority) Demote(ctx context.Context, name string) (hadReplica bool, err error) {
-	live, err := a.Store.Get(ctx, layout.Live+name)
+	live, err := registry.Live.At(name).Fetch(ctx, a.Store)
 	if err != nil {
 		return false, err
 	}
 	hadReplica, err = a.demote(ctx, target{name: name, rotates: true})
-	if err != nil || !hadReplica || len(live.Kvs) == 0 {
+	if err != nil || !hadReplica || !live.Exists() {
 		return hadReplica, err
 	}
 	return true, a.awaitWatcher(ctx, name)
@@ -119,8 +118,8 @@ func (a Authority) demote(ctx context.Context, t target) (hadReplica bool, err e
 			s.settings.MaxReplicas = s.settings.Seats()
 		}
 		n.Replica = false
-		put(c, layout.Nodes+name, n)
-		put(c, layout.Settings, s.settings)
+		c.add(registry.Nodes.At(name).Put(n))
+		c.add(registry.SettingsKey.Put(s.settings))
 		a.recordSeat(s, n, registry.SeatChange{Demoted: true})
 		c.putTrust(s)
 		return nil

@@ -214,7 +214,7 @@ func TestTheTrustOverridesTheRecords(t *testing.T) {
 			lost := f.join(forWatchers)
 			get(f.update(f.ctx, func(s *snapshot, c *change) error {
 				s.settings.Reserved = map[string]registry.Reservation{"n2": registry.Lost}
-				put(c, layout.Settings, s.settings)
+				c.add(registry.SettingsKey.Put(s.settings))
 				return nil
 			}))
 			f.nodes--

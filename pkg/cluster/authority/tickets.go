@@ -59,13 +59,13 @@ func (a Authority) NewLabeledToken(ctx context.Context, ttl time.Duration, uses 
 		old, err := a.Tickets(ctx)
 		for _, ticket := range old {
 			if a.Now().Sub(ticket.Expires) > keepExpired && len(c.ops) < maxPruned {
-				c.delete(layout.Tokens + ticket.ID)
+				c.add(tokenKeys.At(ticket.ID).Delete())
 			}
 		}
 		ticket := TicketOf(t)
 		ticket.WatchOnly = watchOnly
 		ticket.Labels = labels
-		put(c, layout.Tokens+ticket.ID, ticket)
+		c.add(tokenKeys.At(ticket.ID).Put(ticket))
 		return err
 	})
 	if err != nil {
@@ -115,7 +115,7 @@ func (a Authority) RevokeToken(ctx context.Context, id string) error {
 		c.putTrust(s)
 		ticket.Key = nil // a write, unlike a deletion, fails a join that is under way
 		ticket.Expires = a.Now().UTC().Truncate(time.Second)
-		put(c, layout.Tokens+id, ticket)
+		c.add(tokenKeys.At(id).Put(ticket))
 		return nil
 	})
 	return err

@@ -17,7 +17,9 @@ import (
 	clientv3 "go.etcd.io/etcd/client/v3"
 
 	"github.com/corebox-os/corebox/pkg/base/atomicfile"
+	"github.com/corebox-os/corebox/pkg/cluster/keyspace"
 	"github.com/corebox-os/corebox/pkg/cluster/local"
+	"github.com/corebox-os/corebox/pkg/cluster/registry"
 	"github.com/corebox-os/corebox/pkg/model/layout"
 )
 
@@ -159,7 +161,7 @@ func (c Context) Try(ctx context.Context) error {
 	limited, cancel := context.WithTimeout(ctx, 20*time.Second)
 	defer cancel()
 	err = conn.Access.Use(limited, func(store *clientv3.Client) error {
-		_, err := store.Get(limited, layout.FormatKey, clientv3.WithSerializable())
+		_, err := registry.FormatKey.Fetch(limited, store, keyspace.Stale())
 		return err
 	})
 	if local.NoQuorum(err) {

@@ -42,14 +42,11 @@ func (s barredService) owns(c service.Container) bool {
 
 // readBars asks a quorum.
 func (d *daemon) readBars(ctx context.Context) (services []barredService, revision int64, err error) {
-	reply, err := d.Store.Get(ctx, layout.Bars+d.Node)
+	e, err := keyspace.Key[[]byte](layout.Bars+d.Node).Fetch(ctx, d.Store)
 	if err != nil {
 		return nil, 0, fmt.Errorf("cannot read whether services have moved away: %w", err)
 	}
-	for _, kv := range reply.Kvs {
-		services = d.barredBy(kv.Value)
-	}
-	return services, reply.Header.Revision, nil
+	return d.barredBy(e.Value), e.ReadAt, nil
 }
 
 func (d *daemon) barredBy(value []byte) (services []barredService) {

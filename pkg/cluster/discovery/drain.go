@@ -4,21 +4,18 @@ package discovery
 
 import (
 	"context"
-	"encoding/json"
 	"fmt"
 	"math/rand/v2"
 	"slices"
 	"sync"
 	"time"
 
-	clientv3 "go.etcd.io/etcd/client/v3"
-
 	"github.com/corebox-os/corebox/pkg/base/clock"
 	"github.com/corebox-os/corebox/pkg/base/drainer"
 	"github.com/corebox-os/corebox/pkg/cluster/discovery/internal/registrar"
+	"github.com/corebox-os/corebox/pkg/cluster/keyspace"
 	"github.com/corebox-os/corebox/pkg/cluster/mirror"
 	"github.com/corebox-os/corebox/pkg/cluster/registry"
-	"github.com/corebox-os/corebox/pkg/model/layout"
 	"github.com/corebox-os/corebox/pkg/model/service"
 )
 
@@ -49,16 +46,14 @@ func (s *drains) touch() {
 // followOrder reads through a quorum: a node that was drained while it was off must not publish
 // its services on the word of a stale replica. Publishing needs a quorum anyway.
 func (d *daemon) followOrder(ctx context.Context) {
-	key := layout.Drains + d.Node
+	key := registry.Drains.At(d.Node)
 	for ctx.Err() == nil {
 		limited, cancel := context.WithTimeout(ctx, readTimeout)
-		reply, err := d.Store.Get(limited, key)
+		order, err := key.Fetch(limited, d.Store)
 		cancel()
 		if err == nil {
-			var order registry.DrainOrder
-			ordered := len(reply.Kvs) > 0 && json.Unmarshal(reply.Kvs[0].Value, &order) == nil && order.Joined.Equal(d.Joined)
-			d.setOrder(ordered)
-			err = mirror.Await(ctx, d.Store, reply.Header.Revision, key)
+			d.setOrder(order.Exists() && !order.IsDamaged && order.Value.Joined.Equal(d.Joined))
+			err = mirror.Await(ctx, d.Store, order.ReadAt, string(key))
 		}
 		if err != nil {
 			clock.Sleep(ctx, 200*time.Millisecond+rand.N(time.Second))
@@ -167,16 +162,16 @@ func (d *daemon) compareWithStore(ctx context.Context, expected []registrar.Expe
 	defer cancel()
 	agrees = true
 	for batch := range slices.Chunk(expected, maxReads) {
-		var reads []clientv3.Op
-		for _, e := range batch {
-			reads = append(reads, clientv3.OpGet(e.Instance.Key(), clientv3.WithCountOnly()))
+		var queries []keyspace.Query
+		counts := make([]int64, len(batch))
+		for i, e := range batch {
+			queries = append(queries, keyspace.Range{Key: e.Instance.Key()}.ToCount(&counts[i]))
 		}
-		reply, err := d.Store.Txn(ctx).Then(reads...).Commit()
-		if err != nil {
+		if _, err := keyspace.FetchAll(ctx, d.Store, queries); err != nil {
 			return false, err
 		}
 		for i, e := range batch {
-			present := reply.Responses[i].GetResponseRange().Count > 0
+			present := counts[i] > 0
 			if present {
 				lastSeen[e.Instance.Key()] = time.Now()
 			}
@@ -230,9 +225,9 @@ func (d *daemon) redundant(ctx context.Context) (scope drainer.Scope, err error)
 
 // count returns the number of keys with a prefix, as the nearest replica has them.
 func (d *daemon) count(ctx context.Context, prefix string) (int64, error) {
-	reply, err := d.Store.Get(ctx, prefix, clientv3.WithPrefix(), clientv3.WithCountOnly(), clientv3.WithSerializable())
+	count, err := keyspace.Prefix(prefix).Count(ctx, d.Store, keyspace.Stale())
 	if err != nil {
 		return 0, fmt.Errorf("cannot count the instances of a service: %w", err)
 	}
-	return reply.Count, nil
+	return count, nil
 }

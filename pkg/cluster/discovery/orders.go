@@ -2,7 +2,6 @@ package discovery
 
 import (
 	"context"
-	"encoding/json"
 	"fmt"
 	"slices"
 	"time"
@@ -11,9 +10,9 @@ import (
 
 	"github.com/corebox-os/corebox/pkg/base/clock"
 	"github.com/corebox-os/corebox/pkg/base/drainer"
+	"github.com/corebox-os/corebox/pkg/cluster/keyspace"
 	"github.com/corebox-os/corebox/pkg/cluster/local"
 	"github.com/corebox-os/corebox/pkg/cluster/registry"
-	"github.com/corebox-os/corebox/pkg/model/layout"
 	"github.com/corebox-os/corebox/pkg/model/service"
 )
 
@@ -24,11 +23,8 @@ func Drain(ctx context.Context, store clientv3.KV, name, author string) error {
 	if err != nil {
 		return err
 	}
-	order, err := json.Marshal(registry.DrainOrder{Joined: node.Joined, Author: author, Time: time.Now().UTC()})
-	if err != nil {
-		return err
-	}
-	if _, err := store.Put(ctx, layout.Drains+name, string(order)); err != nil {
+	order := registry.DrainOrder{Joined: node.Joined, Author: author, Time: time.Now().UTC()}
+	if err := registry.Drains.At(name).Set(ctx, store, order); err != nil {
 		return fmt.Errorf("cannot drain %s: %w", name, err)
 	}
 	return nil
@@ -39,7 +35,7 @@ func Undrain(ctx context.Context, store clientv3.KV, name string) error {
 	if _, _, err := registry.Get(ctx, store, name); err != nil {
 		return err
 	}
-	if _, err := store.Delete(ctx, layout.Drains+name); err != nil {
+	if err := registry.Drains.At(name).Remove(ctx, store); err != nil {
 		return fmt.Errorf("cannot undrain %s: %w", name, err)
 	}
 	return nil
@@ -49,20 +45,18 @@ func Undrain(ctx context.Context, store clientv3.KV, name string) error {
 // returns the node's last status, also with an error. That is nil if the node is down.
 func AwaitDrain(ctx context.Context, store *clientv3.Client, name string, drained bool) (status *registry.Status, err error) {
 	for ; ; clock.Sleep(ctx, 100*time.Millisecond) {
-		reply, err := store.Get(ctx, layout.Live+name)
-		if err != nil {
+		live, err := registry.Live.At(name).Fetch(ctx, store)
+		switch {
+		case err != nil:
 			return status, err
-		}
-		if len(reply.Kvs) == 0 && drained {
+		case !live.Exists() && drained:
 			return nil, awaitExpiry(ctx, store, name)
-		}
-		if len(reply.Kvs) == 0 {
+		case !live.Exists():
 			return nil, nil
+		case live.IsDamaged:
+			return nil, fmt.Errorf("cannot decode the status of %s: %w", name, keyspace.ErrDamaged)
 		}
-		status = &registry.Status{}
-		if err := json.Unmarshal(reply.Kvs[0].Value, status); err != nil {
-			return nil, fmt.Errorf("cannot decode the status of %s: %w", name, err)
-		}
+		status = &live.Value
 		follows := slices.Contains(status.Drain.By, registry.ByOperator)
 		settled := status.Drain.Done || len(status.Drain.By) == 0
 		if follows == drained && settled {

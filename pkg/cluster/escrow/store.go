@@ -1,79 +1,47 @@
 package escrow
 
 import (
-	"bytes"
+	"cmp"
 	"context"
-	"encoding/json"
-	"fmt"
-	"strings"
 	"time"
 
 	clientv3 "go.etcd.io/etcd/client/v3"
 
 	"github.com/corebox-os/corebox/pkg/cluster/events"
+	"github.com/corebox-os/corebox/pkg/cluster/keyspace"
 	"github.com/corebox-os/corebox/pkg/cluster/registry"
 	"github.com/corebox-os/corebox/pkg/model/layout"
 )
 
+const (
+	recordKeys keyspace.Map[record]    = layout.Escrow
+	volumeKeys keyspace.Map[VolumeKey] = layout.VolumeKeys
+)
+
 // read needs a quorum: a replica that is behind may not know of a removal.
 func read(ctx context.Context, store clientv3.KV, name string) (a account, revision int64, err error) {
-	nodeKey, recordKey := layout.Nodes+name, layout.Escrow+name
-	reply, err := store.Txn(ctx).Then(clientv3.OpGet(nodeKey), clientv3.OpGet(layout.Trust), clientv3.OpGet(recordKey)).Commit()
-	if err != nil {
-		return a, 0, err
-	}
-	for key, value := range registry.Values(reply) {
-		switch key {
-		case nodeKey:
-			err = json.Unmarshal(value, &a.node)
-		case recordKey:
-			err = json.Unmarshal(value, &a.record)
-		default:
-			err = json.Unmarshal(value, &a.trust)
-		}
-		if err != nil { // the error may quote a key
-			return a, 0, fmt.Errorf("cannot decode %s", key)
-		}
-	}
-	return a, reply.Header.Revision, nil
+	queries := []keyspace.Query{registry.Nodes.At(name).To(&a.node), registry.TrustKey.To(&a.trust), recordKeys.At(name).To(&a.record)}
+	revision, err = keyspace.FetchAll(ctx, store, queries)
+	return a, revision, err
 }
 
 // update stores what decide makes of a node's record, also if it returns an error, and repeats
 // that if the node or the record has changed meanwhile.
 func update(ctx context.Context, store clientv3.KV, name string, decide func(*account) error) error {
-	for {
+	node, key := registry.Nodes.At(name), recordKeys.At(name)
+	return keyspace.Retry(func() error {
 		a, revision, err := read(ctx, store, name)
 		if err != nil {
 			return err
 		}
-		before, _ := json.Marshal(a.record) // it was decoded
+		before := key.Encode(a.record)
 		decision := decide(&a)
-		after, err := json.Marshal(a.record)
-		if err != nil {
-			return err
-		}
-		if bytes.Equal(before, after) {
+		if key.Encode(a.record) == before {
 			return decision
 		}
-		nodeKey, recordKey := layout.Nodes+name, layout.Escrow+name
-		reply, err := store.Txn(ctx).If(
-			clientv3.Compare(clientv3.CreateRevision(nodeKey), ">", 0),
-			clientv3.Compare(clientv3.ModRevision(nodeKey), "<", revision+1),
-			clientv3.Compare(clientv3.ModRevision(recordKey), "<", revision+1),
-		).Then(clientv3.OpPut(recordKey, string(after))).Commit()
-		if err != nil {
-			return err
-		}
-		if reply.Succeeded {
-			return decision
-		}
-	}
-}
-
-// requireOperator fails for every other role, whose other reads would only come back empty.
-func requireOperator(ctx context.Context, store clientv3.KV) error {
-	_, err := store.Get(ctx, layout.Escrow, clientv3.WithCountOnly())
-	return err
+		unchanged := []keyspace.Condition{node.Present(), node.NotAfter(revision), key.NotAfter(revision)}
+		return cmp.Or(keyspace.Commit(ctx, store, unchanged, key.Put(a.record)), decision)
+	})
 }
 
 // Approve lets a locked node have its key sealed to the state that it has reported, once. Any
@@ -82,7 +50,7 @@ func Approve(ctx context.Context, store clientv3.KV, name, fingerprint string) (
 	if err := registry.CheckName(name); err != nil {
 		return s, err
 	}
-	if err := requireOperator(ctx, store); err != nil {
+	if err := recordKeys.CheckAccess(ctx, store); err != nil {
 		return s, err
 	}
 	err = update(events.With(ctx, events.Event{Target: "node/" + name}), store, name, func(a *account) error {
@@ -96,16 +64,16 @@ func Approve(ctx context.Context, store clientv3.KV, name, fingerprint string) (
 
 // List returns the members that have deposited a key, by name. It needs the role operator.
 func List(ctx context.Context, store clientv3.KV) ([]Status, error) {
-	if err := requireOperator(ctx, store); err != nil {
+	if err := recordKeys.CheckAccess(ctx, store); err != nil {
 		return nil, err
 	}
-	reply, err := store.Get(ctx, layout.Escrow, clientv3.WithPrefix(), clientv3.WithKeysOnly())
+	names, err := recordKeys.FetchNames(ctx, store)
 	if err != nil {
 		return nil, err
 	}
 	all := []Status{}
-	for _, kv := range reply.Kvs {
-		a, _, err := read(ctx, store, strings.TrimPrefix(string(kv.Key), layout.Escrow))
+	for _, name := range names {
+		a, _, err := read(ctx, store, name)
 		if err != nil {
 			return nil, err
 		}

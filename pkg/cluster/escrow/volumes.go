@@ -3,17 +3,11 @@ package escrow
 import (
 	"context"
 	"crypto/sha256"
-	"encoding/json"
 	"fmt"
 	"time"
 
 	clientv3 "go.etcd.io/etcd/client/v3"
-
-	"github.com/corebox-os/corebox/pkg/model/layout"
 )
-
-// VolumeKeysPrefix + NODE/ID is a VolumeKey. Only operators read it.
-const VolumeKeysPrefix = layout.Secrets + "volume-keys/"
 
 // A VolumeKey is a key that a node has generated for an encrypted data volume. The cluster keeps it so that it is in
 // the backups. Nothing replaces or deletes it, because the volume outlasts its node, and a later node may have the same name.
@@ -33,19 +27,15 @@ func (k VolumeKey) ID() string {
 // VolumeKeys returns them by node, also those of former nodes. It needs the role operator.
 // It leaves out a damaged record, which must not withhold the other keys.
 func VolumeKeys(ctx context.Context, store clientv3.KV) ([]VolumeKey, error) {
-	if err := requireOperator(ctx, store); err != nil {
+	if err := volumeKeys.CheckAccess(ctx, store); err != nil {
 		return nil, err
 	}
-	reply, err := store.Get(ctx, VolumeKeysPrefix, clientv3.WithPrefix())
-	if err != nil {
-		return nil, err
-	}
+	entries, _, err := volumeKeys.Fetch(ctx, store)
 	var all []VolumeKey
-	for _, kv := range reply.Kvs {
-		var k VolumeKey
-		if json.Unmarshal(kv.Value, &k) == nil {
-			all = append(all, k)
+	for _, e := range entries {
+		if !e.IsDamaged {
+			all = append(all, e.Value)
 		}
 	}
-	return all, nil
+	return all, err
 }

@@ -13,6 +13,7 @@ import (
 	clientv3 "go.etcd.io/etcd/client/v3"
 
 	"github.com/corebox-os/corebox/pkg/cluster/caller"
+	"github.com/corebox-os/corebox/pkg/cluster/keyspace"
 	"github.com/corebox-os/corebox/pkg/model/layout"
 )
 
@@ -64,30 +65,17 @@ func (s Server) depositVolumeKey(ctx context.Context, r *http.Request, body *jso
 
 // addVolumeKey writes nothing if the store has the key already.
 func addVolumeKey(ctx context.Context, store clientv3.KV, k VolumeKey) error {
-	value, err := json.Marshal(k)
-	if err != nil {
-		return err
-	}
-	prefix := VolumeKeysPrefix + k.Node + "/"
-	key := prefix + k.ID()
-	for {
-		now, err := store.Txn(ctx).Then(
-			clientv3.OpGet(key, clientv3.WithCountOnly()),
-			clientv3.OpGet(prefix, clientv3.WithPrefix(), clientv3.WithCountOnly()),
-		).Commit()
-		if err != nil {
+	ofNode := volumeKeys.Below(k.Node + "/")
+	key := ofNode.At(k.ID())
+	return keyspace.Retry(func() error {
+		var same, all int64
+		revision, err := keyspace.FetchAll(ctx, store, []keyspace.Query{key.Range().ToCount(&same), ofNode.Range().ToCount(&all)})
+		if err != nil || same > 0 {
 			return err
 		}
-		if now.Responses[0].GetResponseRange().Count > 0 {
-			return nil
+		if all >= maxVolumeKeys {
+			return refusal(fmt.Sprintf("the cluster has %d keys of this node's volumes; delete some below %s", maxVolumeKeys, ofNode))
 		}
-		if now.Responses[1].GetResponseRange().Count >= maxVolumeKeys {
-			return refusal(fmt.Sprintf("the cluster has %d keys of this node's volumes; delete some below %s", maxVolumeKeys, prefix))
-		}
-		unchanged := clientv3.Compare(clientv3.ModRevision(prefix).WithPrefix(), "<", now.Header.Revision+1)
-		written, err := store.Txn(ctx).If(unchanged).Then(clientv3.OpPut(key, string(value))).Commit()
-		if err != nil || written.Succeeded {
-			return err
-		}
-	}
+		return keyspace.Commit(ctx, store, []keyspace.Condition{ofNode.NoneAfter(revision)}, key.Put(k))
+	})
 }

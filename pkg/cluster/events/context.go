@@ -8,6 +8,8 @@ import (
 	"sync"
 
 	clientv3 "go.etcd.io/etcd/client/v3"
+
+	"github.com/corebox-os/corebox/pkg/cluster/keyspace"
 )
 
 // A cause is what a context says about the writes that are made under it.
@@ -54,7 +56,7 @@ func RoleOf(ctx context.Context) Role { return causeOf(ctx).event.Role }
 
 // Record stores an event that goes with no change of the store. It needs a Target.
 func Record(ctx context.Context, store clientv3.KV, e Event) error {
-	if _, err := store.Txn(With(ctx, e)).Commit(); err != nil {
+	if err := keyspace.Commit(With(ctx, e), store, nil); err != nil {
 		return fmt.Errorf("cannot record the event: %w", err)
 	}
 	return nil

@@ -11,6 +11,7 @@ import (
 
 	clientv3 "go.etcd.io/etcd/client/v3"
 
+	"github.com/corebox-os/corebox/pkg/cluster/keyspace"
 	"github.com/corebox-os/corebox/pkg/model/layout"
 )
 
@@ -79,10 +80,7 @@ func Restore(ctx context.Context, store clientv3.KV, saved []Event) error {
 		writes = append(writes, clientv3.OpPut(e.key(fmt.Sprintf("%0*d", idLength, e.Restored)), string(e.encode())))
 	}
 	for some := range slices.Chunk(writes, batch) {
-		limited, cancel := context.WithTimeout(ctx, callTimeout)
-		_, err := store.Txn(limited).Then(some...).Commit()
-		cancel()
-		if err != nil {
+		if err := keyspace.Commit(ctx, store, nil, some...); err != nil {
 			return fmt.Errorf("cannot restore the events: %w", err)
 		}
 	}

@@ -12,6 +12,7 @@ import (
 
 	"github.com/corebox-os/corebox/pkg/base/clock"
 	"github.com/corebox-os/corebox/pkg/base/jsonfile"
+	"github.com/corebox-os/corebox/pkg/cluster/keyspace"
 )
 
 const (
@@ -138,10 +139,7 @@ func (o *Outbox) send(ctx context.Context, store clientv3.KV) error {
 	due := slices.Clone(o.state.Waiting)
 	o.mu.Unlock()
 	for _, w := range due {
-		limited, cancel := context.WithTimeout(ctx, callTimeout)
-		_, err := store.Put(limited, inboxKey(w.ID, o.node), string(w.Event.encode()))
-		cancel()
-		if err != nil {
+		if err := keyspace.Key[[]byte](inboxKey(w.ID, o.node)).Set(ctx, store, w.Event.encode()); err != nil {
 			return err
 		}
 		o.mu.Lock()

@@ -21,6 +21,7 @@ import (
 	clientv3 "go.etcd.io/etcd/client/v3"
 	"golang.org/x/sys/unix"
 
+	"github.com/corebox-os/corebox/pkg/cluster/keyspace"
 	"github.com/corebox-os/corebox/pkg/cluster/local"
 	"github.com/corebox-os/corebox/pkg/cluster/storetest"
 	"github.com/corebox-os/corebox/pkg/kv/config"
@@ -229,7 +230,7 @@ func (n *node) store() *clientv3.Client {
 	return client
 }
 
-func (n *node) has(key string) bool { return get(count(n.ctx, n.store(), key)) > 0 }
+func (n *node) has(key string) bool { return get(keyspace.Prefix(key).Count(n.ctx, n.store())) > 0 }
 
 func (n *node) listen(port int) net.Listener {
 	listener := get(net.Listen("tcp", fmt.Sprint(peerAddress, ":", port)))

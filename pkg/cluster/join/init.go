@@ -14,6 +14,7 @@ import (
 
 	"github.com/corebox-os/corebox/pkg/base/hostnet"
 	"github.com/corebox-os/corebox/pkg/cluster/authority"
+	"github.com/corebox-os/corebox/pkg/cluster/keyspace"
 	"github.com/corebox-os/corebox/pkg/cluster/local"
 	"github.com/corebox-os/corebox/pkg/cluster/pki"
 	"github.com/corebox-os/corebox/pkg/cluster/registry"
@@ -70,7 +71,7 @@ func (h Host) found(ctx context.Context, o Options, settings registry.Settings, 
 		return err
 	}
 	err = h.inspectStore(ctx, func(ctx context.Context, store *clientv3.Client) error {
-		n, err := count(ctx, store, layout.Root)
+		n, err := keyspace.Prefix(layout.Root).Count(ctx, store)
 		if n > 0 {
 			return fmt.Errorf("this node's store has %d key(s) under %s, where the cluster keeps its own: move or delete them first; "+
 				"to restore a cluster, use 'sudo nodectl init --from-backup'", n, layout.Root)

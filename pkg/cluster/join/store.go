@@ -14,6 +14,7 @@ import (
 	clientv3 "go.etcd.io/etcd/client/v3"
 
 	"github.com/corebox-os/corebox/pkg/base/atomicfile"
+	"github.com/corebox-os/corebox/pkg/cluster/keyspace"
 	"github.com/corebox-os/corebox/pkg/cluster/local"
 	"github.com/corebox-os/corebox/pkg/cluster/pki"
 	"github.com/corebox-os/corebox/pkg/model/layout"
@@ -215,21 +216,13 @@ func (h Host) inspectStore(ctx context.Context, look func(context.Context, *clie
 
 // countOwn leaves out the reboot lock, which every node has.
 func countOwn(ctx context.Context, store *clientv3.Client) (int64, error) {
-	all, err := count(ctx, store, "")
+	all, err := keyspace.Prefix("").Count(ctx, store)
 	if err != nil {
 		return 0, err
 	}
-	lock, err := count(ctx, store, layout.Updates)
+	lock, err := keyspace.Prefix(layout.Updates).Count(ctx, store)
 	if err != nil {
 		return 0, err
 	}
 	return all - lock, nil
-}
-
-func count(ctx context.Context, store *clientv3.Client, prefix string) (int64, error) {
-	reply, err := store.Get(ctx, prefix, clientv3.WithPrefix(), clientv3.WithCountOnly())
-	if err != nil {
-		return 0, err
-	}
-	return reply.Count, nil
 }

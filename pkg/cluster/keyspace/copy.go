@@ -14,7 +14,9 @@ import (
 type Range struct{ Key, End string }
 
 // Prefix returns the range of the keys that begin with prefix.
-func Prefix(prefix string) Range { return Range{prefix, clientv3.GetPrefixRangeEnd(prefix)} }
+func Prefix(prefix string) Range {
+	return Range{cmp.Or(prefix, "\x00"), clientv3.GetPrefixRangeEnd(prefix)}
+}
 
 // Range returns the key alone.
 func (k Key[T]) Range() Range { return Range{Key: string(k)} }

@@ -54,8 +54,8 @@ func (m Map[T]) FetchValues(ctx context.Context, store clientv3.KV, options ...O
 }
 
 // FetchNames returns the sorted names of the map.
-func (m Map[T]) FetchNames(ctx context.Context, store clientv3.KV) (names []string, _ error) {
-	entries, _, err := m.Fetch(ctx, store, NamesOnly())
+func (m Map[T]) FetchNames(ctx context.Context, store clientv3.KV, options ...Option) (names []string, _ error) {
+	entries, _, err := m.Fetch(ctx, store, append([]Option{NamesOnly()}, options...)...)
 	for _, e := range entries {
 		names = append(names, e.Name)
 	}
@@ -85,6 +85,9 @@ func Values[T any](entries []Entry[T]) map[string]T {
 // Decode returns the value in some bytes that were read from the key. That is the zero value if they are damaged.
 func (Key[T]) Decode(text []byte) (value T, isValid bool) { return decode[T](text) }
 
+// Encode returns the bytes that Put would store.
+func (Key[T]) Encode(value T) string { return encode(value) }
+
 // Has is the condition that the key has a value.
 func (k Key[T]) Has(value T) Condition {
 	return clientv3.Compare(clientv3.Value(string(k)), "=", encode(value))
@@ -105,14 +108,14 @@ func (m Map[T]) CheckWritable(ctx context.Context, store clientv3.KV) error {
 // ListAfter is Commit that also returns the keys which the map has after the writes, without their values.
 func (m Map[T]) ListAfter(ctx context.Context, store clientv3.KV, conditions []Condition, writes ...Write) ([]Entry[T], error) {
 	var entries []Entry[T]
-	list := m.ToEntries(&entries)
-	reply, err := Request(ctx, store, conditions, append(slices.Clip(writes), list.keys.get([]Option{NamesOnly()}))...)
+	list := []Query{m.ToEntries(&entries)}
+	reply, err := Request(ctx, store, conditions, slices.Concat(writes, reads(list, []Option{NamesOnly()}))...)
 	if err != nil {
 		return nil, err
 	}
 	if !reply.Succeeded {
 		return nil, ErrConflict
 	}
-	err = list.takeAll(reply.Responses[len(writes)].GetResponseRange().GetKvs(), reply.Header.GetRevision())
+	err = distribute(reply, list)
 	return entries, err
 }

@@ -4,19 +4,21 @@ import (
 	"context"
 	"fmt"
 
+	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	"go.etcd.io/etcd/api/v3/mvccpb"
 	clientv3 "go.etcd.io/etcd/client/v3"
 )
 
 // A Query reads a key or a map into a variable, once.
 type Query struct {
-	keys Range
-	take func(kv *mvccpb.KeyValue, readAt int64) error
+	keys  Range
+	take  func(kv *mvccpb.KeyValue, readAt int64) error
+	count *int64 // instead of take
 }
 
 // To leaves the variable alone if the key is absent. The query fails with ErrDamaged for a value that it cannot decode.
 func (k Key[T]) To(variable *T) Query {
-	return Query{k.Range(), func(kv *mvccpb.KeyValue, _ int64) (err error) {
+	return Query{keys: k.Range(), take: func(kv *mvccpb.KeyValue, _ int64) (err error) {
 		*variable, err = decodeStrictly[T](kv)
 		return err
 	}}
@@ -24,7 +26,7 @@ func (k Key[T]) To(variable *T) Query {
 
 // To appends the values in the order of their keys. The query fails with ErrDamaged for a value that it cannot decode.
 func (m Map[T]) To(values *[]T) Query {
-	return Query{m.Range(), func(kv *mvccpb.KeyValue, _ int64) error {
+	return Query{keys: m.Range(), take: func(kv *mvccpb.KeyValue, _ int64) error {
 		value, err := decodeStrictly[T](kv)
 		*values = append(*values, value)
 		return err
@@ -33,7 +35,7 @@ func (m Map[T]) To(values *[]T) Query {
 
 // ToEntry is To for a caller that needs the revision, or goes on after a damaged value.
 func (k Key[T]) ToEntry(entry *Entry[T]) Query {
-	return Query{k.Range(), func(kv *mvccpb.KeyValue, readAt int64) error {
+	return Query{keys: k.Range(), take: func(kv *mvccpb.KeyValue, readAt int64) error {
 		*entry = entryOf[T](kv, string(k), readAt)
 		return nil
 	}}
@@ -41,11 +43,14 @@ func (k Key[T]) ToEntry(entry *Entry[T]) Query {
 
 // ToEntries is To for a caller that needs the names or the revisions, or goes on after a damaged value.
 func (m Map[T]) ToEntries(entries *[]Entry[T]) Query {
-	return Query{m.Range(), func(kv *mvccpb.KeyValue, readAt int64) error {
+	return Query{keys: m.Range(), take: func(kv *mvccpb.KeyValue, readAt int64) error {
 		*entries = append(*entries, entryOf[T](kv, string(m), readAt))
 		return nil
 	}}
 }
+
+// ToCount reads only how many keys the range has.
+func (r Range) ToCount(count *int64) Query { return Query{keys: r, count: count} }
 
 func decodeStrictly[T any](kv *mvccpb.KeyValue) (T, error) {
 	value, isValid := decode[T](kv.Value)
@@ -55,8 +60,20 @@ func decodeStrictly[T any](kv *mvccpb.KeyValue) (T, error) {
 	return value, nil
 }
 
-func (q Query) takeAll(kvs []*mvccpb.KeyValue, readAt int64) error {
-	for _, kv := range kvs {
+func (q Query) options(more []Option) []Option {
+	all := append([]Option{clientv3.WithRange(q.keys.End)}, more...)
+	if q.count != nil {
+		all = append(all, clientv3.WithCountOnly())
+	}
+	return all
+}
+
+func (q Query) takeAll(response *pb.RangeResponse, readAt int64) error {
+	if q.count != nil {
+		*q.count = response.GetCount()
+		return nil
+	}
+	for _, kv := range response.GetKvs() {
 		if err := q.take(kv, readAt); err != nil {
 			return err
 		}
@@ -66,44 +83,73 @@ func (q Query) takeAll(kvs []*mvccpb.KeyValue, readAt int64) error {
 
 // ReadAll runs queries in ONE transaction, and returns the store's revision. What the caller's role may not read seems absent.
 func ReadAll(ctx context.Context, store clientv3.KV, queries []Query, options ...Option) (revision int64, err error) {
-	var reads []clientv3.Op
-	for _, q := range queries {
-		reads = append(reads, q.keys.get(options))
-	}
-	reply, err := Request(ctx, store, nil, reads...)
+	reply, err := Request(ctx, store, nil, reads(queries, options)...)
 	if err != nil {
 		return 0, err
 	}
+	return reply.Header.GetRevision(), distribute(reply, queries)
+}
+
+// FetchAll is ReadAll that only ctx limits.
+func FetchAll(ctx context.Context, store clientv3.KV, queries []Query, options ...Option) (revision int64, err error) {
+	reply, err := store.Txn(ctx).Then(reads(queries, options)...).Commit()
+	if err != nil {
+		return 0, err
+	}
+	return reply.Header.GetRevision(), distribute(reply, queries)
+}
+
+// FetchRaw is FetchAll for a caller that decodes some keys itself. It returns the values of those that exist.
+func FetchRaw(ctx context.Context, store clientv3.KV, keys []string, options ...Option) (values map[string][]byte, revision int64, err error) {
+	values = map[string][]byte{}
+	var queries []Query
+	for _, key := range keys {
+		queries = append(queries, Query{keys: Range{Key: key}, take: func(kv *mvccpb.KeyValue, _ int64) error {
+			values[key] = kv.Value
+			return nil
+		}})
+	}
+	revision, err = FetchAll(ctx, store, queries, options...)
+	return values, revision, err
+}
+
+func reads(queries []Query, options []Option) (ops []clientv3.Op) {
+	for _, q := range queries {
+		ops = append(ops, clientv3.OpGet(q.keys.Key, q.options(options)...))
+	}
+	return ops
+}
+
+// distribute takes the reply to a transaction that has ended with the queries.
+func distribute(reply *clientv3.TxnResponse, queries []Query) error {
+	responses := reply.Responses[len(reply.Responses)-len(queries):]
 	for i, q := range queries {
-		if err := q.takeAll(reply.Responses[i].GetResponseRange().GetKvs(), reply.Header.GetRevision()); err != nil {
-			return 0, err
+		if err := q.takeAll(responses[i].GetResponseRange(), reply.Header.GetRevision()); err != nil {
+			return err
 		}
 	}
-	return reply.Header.GetRevision(), nil
+	return nil
 }
 
 // Fetch runs a query outside a transaction, and returns the store's revision. Unlike any other read, it is refused for a key that the
 // caller's role may not read, the client repeats it when a member fails, and only ctx limits it.
 // A deployer's gateway does not pass it on.
 func (q Query) Fetch(ctx context.Context, store clientv3.KV, options ...Option) (revision int64, err error) {
-	reply, err := store.Get(ctx, q.keys.Key, append([]Option{clientv3.WithRange(q.keys.End)}, options...)...)
+	reply, err := store.Get(ctx, q.keys.Key, q.options(options)...)
 	if err != nil {
 		return 0, err
 	}
-	return reply.Header.GetRevision(), q.takeAll(reply.Kvs, reply.Header.GetRevision())
+	return reply.Header.GetRevision(), q.takeAll((*pb.RangeResponse)(reply), reply.Header.GetRevision())
 }
 
-// Count returns the number of keys and the store's revision. It is a request like that of Query.Fetch.
-func (m Map[T]) Count(ctx context.Context, store clientv3.KV, options ...Option) (count, revision int64, err error) {
-	reply, err := store.Get(ctx, string(m), append([]Option{clientv3.WithPrefix(), clientv3.WithCountOnly()}, options...)...)
-	if err != nil {
-		return 0, 0, err
-	}
-	return reply.Count, reply.Header.GetRevision(), nil
+// Count returns the number of keys by means of Query.Fetch.
+func (r Range) Count(ctx context.Context, store clientv3.KV, options ...Option) (count int64, err error) {
+	_, err = r.ToCount(&count).Fetch(ctx, store, options...)
+	return count, err
 }
 
 // CheckAccess fails if the caller's role may not read the map, which other reads would only find empty.
 func (m Map[T]) CheckAccess(ctx context.Context, store clientv3.KV) error {
-	_, err := m.At("").Fetch(ctx, store, NamesOnly())
+	_, err := m.At("").Range().Count(ctx, store)
 	return err
 }

@@ -46,6 +46,19 @@ func (k Key[T]) Absent() Condition { return k.Unchanged(0) }
 // Present is the condition that the key exists.
 func (k Key[T]) Present() Condition { return clientv3.Compare(clientv3.ModRevision(string(k)), ">", 0) }
 
+// Remove deletes the key without a condition.
+func (k Key[T]) Remove(ctx context.Context, store clientv3.KV) error {
+	return Commit(ctx, store, nil, k.Delete())
+}
+
+// WrittenOnce is the condition that the key has the value with which it was created.
+func (k Key[T]) WrittenOnce() Condition { return clientv3.Compare(clientv3.Version(string(k)), "=", 1) }
+
+// Under is the condition that the key ends with a lease.
+func (k Key[T]) Under(lease clientv3.LeaseID) Condition {
+	return clientv3.Compare(clientv3.LeaseValue(string(k)), "=", lease)
+}
+
 // NotAfter is the condition that the key was not written after a revision. It does not notice a deletion.
 func (k Key[T]) NotAfter(revision int64) Condition {
 	return clientv3.Compare(clientv3.ModRevision(string(k)), "<", revision+1)
@@ -54,6 +67,16 @@ func (k Key[T]) NotAfter(revision int64) Condition {
 // NoneAfter is the condition that no key of the map was written after a revision. It does not notice a deletion.
 func (m Map[T]) NoneAfter(revision int64) Condition {
 	return clientv3.Compare(clientv3.ModRevision(string(m)), "<", revision+1).WithPrefix()
+}
+
+// NoneCreatedAfter is the condition that the map has got no new key after a revision.
+func (m Map[T]) NoneCreatedAfter(revision int64) Condition {
+	return clientv3.Compare(clientv3.CreateRevision(string(m)), "<", revision+1).WithPrefix()
+}
+
+// Unless returns a write that is left out if a condition holds. The rest of its transaction goes ahead.
+func Unless(condition Condition, write Write) Write {
+	return clientv3.OpTxn([]Condition{condition}, nil, []Write{write})
 }
 
 // Commit makes all writes or, with ErrConflict, none.

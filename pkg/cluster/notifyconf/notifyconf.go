@@ -18,12 +18,15 @@ import (
 	clientv3 "go.etcd.io/etcd/client/v3"
 
 	"github.com/corebox-os/corebox/pkg/base/redact"
+	"github.com/corebox-os/corebox/pkg/cluster/keyspace"
 	"github.com/corebox-os/corebox/pkg/model/layout"
 )
 
 const (
 	// Key holds the Settings.
-	Key = layout.Notifications + "settings"
+	Key keyspace.Key[Settings] = layout.NotificationSettings
+	// NoAlerts tells the roles that cannot read the settings that those are undecided.
+	NoAlerts keyspace.Key[bool] = layout.NoAlerts
 	// Placeholder stands for the message in a template.
 	Placeholder = "{{message}}"
 	// DefaultTemplate has the fields that most chat servers read.
@@ -94,11 +97,11 @@ func isURL(text string) bool {
 func (s Settings) IsUndecided() bool { return s.Webhook == "" && !s.Declined }
 
 // MarkOp sets or deletes layout.NoAlerts.
-func MarkOp(isUndecided bool) clientv3.Op {
+func MarkOp(isUndecided bool) keyspace.Write {
 	if isUndecided {
-		return clientv3.OpPut(layout.NoAlerts, "true")
+		return NoAlerts.Put(true)
 	}
-	return clientv3.OpDelete(layout.NoAlerts)
+	return NoAlerts.Delete()
 }
 
 // Restore stores the settings that a lost cluster has had, unless this one has any. It sends no test.
@@ -106,8 +109,6 @@ func Restore(ctx context.Context, store clientv3.KV, s Settings) error {
 	if err := s.Check(); err != nil {
 		return err
 	}
-	text, _ := json.Marshal(s) // no field can fail
-	isUnset := clientv3.Compare(clientv3.ModRevision(Key), "=", 0)
-	_, err := store.Txn(ctx).If(isUnset).Then(clientv3.OpPut(Key, string(text)), MarkOp(s.IsUndecided())).Commit()
+	_, err := keyspace.Request(ctx, store, []keyspace.Condition{Key.Absent()}, Key.Put(s), MarkOp(s.IsUndecided()))
 	return err
 }

@@ -9,6 +9,7 @@ import (
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
+	"github.com/corebox-os/corebox/pkg/cluster/keyspace"
 	"github.com/corebox-os/corebox/pkg/cluster/pki"
 	"github.com/corebox-os/corebox/pkg/model/layout"
 )
@@ -55,26 +56,13 @@ func DecodeKeys(values map[string][]byte) (Keys, error) {
 
 // ReadKeys is DecodeKeys for a store.
 func ReadKeys(ctx context.Context, store clientv3.KV, options ...clientv3.OpOption) (Keys, error) {
-	reply, err := store.Txn(ctx).Then(
-		clientv3.OpGet(layout.FormatKey, options...), clientv3.OpGet(layout.Settings, options...), clientv3.OpGet(layout.Trust, options...),
-	).Commit()
+	values, revision, err := keyspace.FetchRaw(ctx, store, []string{layout.FormatKey, layout.Settings, layout.Trust}, options...)
 	if err != nil {
 		return Keys{}, err
 	}
-	k, err := DecodeKeys(Values(reply))
-	k.Revision = reply.Header.Revision
+	k, err := DecodeKeys(values)
+	k.Revision = revision
 	return k, err
-}
-
-// Values returns what a transaction has read, by key.
-func Values(reply *clientv3.TxnResponse) map[string][]byte {
-	values := map[string][]byte{}
-	for _, response := range reply.Responses {
-		for _, kv := range response.GetResponseRange().GetKvs() {
-			values[string(kv.Key)] = kv.Value
-		}
-	}
-	return values
 }
 
 // DecodeCA takes the value of layout.CAKeys. It fails with a *DamageError.
@@ -91,14 +79,11 @@ func DecodeCA(value []byte) (*pki.CA, error) {
 
 // ReadCA is DecodeCA for a store. It needs the operator role.
 func ReadCA(ctx context.Context, store clientv3.KV, options ...clientv3.OpOption) (*pki.CA, error) {
-	reply, err := store.Get(ctx, layout.CAKeys, options...)
+	text, err := CAKey.FetchValue(ctx, store, options...)
 	if err != nil {
 		return nil, err
 	}
-	if len(reply.Kvs) == 0 {
-		return DecodeCA(nil)
-	}
-	return DecodeCA(reply.Kvs[0].Value)
+	return DecodeCA([]byte(text))
 }
 
 // CheckKeys returns a *DamageError if the store has lost one of the keys that the client may read.

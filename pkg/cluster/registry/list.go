@@ -2,9 +2,9 @@ package registry
 
 import (
 	"context"
-	"encoding/json"
+	"errors"
 	"fmt"
-	"strings"
+	"time"
 
 	clientv3 "go.etcd.io/etcd/client/v3"
 
@@ -13,37 +13,41 @@ import (
 	"github.com/corebox-os/corebox/pkg/model/layout"
 )
 
-// The records of the nodes, and the statuses of those that are up, by name.
+// The keys of a cluster and, by name, of its nodes.
 const (
-	Nodes keyspace.Map[Node]   = layout.Nodes
-	Live  keyspace.Map[Status] = layout.Live
+	FormatKey    keyspace.Key[string]      = layout.FormatKey
+	SettingsKey  keyspace.Key[Settings]    = layout.Settings
+	TrustKey     keyspace.Key[Trust]       = layout.Trust
+	CAKey        keyspace.Key[string]      = layout.CAKeys
+	Nodes        keyspace.Map[Node]        = layout.Nodes
+	Live         keyspace.Map[Status]      = layout.Live
+	LastSeen     keyspace.Map[time.Time]   = layout.LastSeen
+	LastVersions keyspace.Map[LastVersion] = layout.LastVersions
+	Drains       keyspace.Map[DrainOrder]  = layout.Drains
+	Reboots      keyspace.Map[string]      = layout.Reboots
 )
 
 // List returns all nodes, sorted by name, and the revision that it read. With
-// clientv3.WithSerializable it works without quorum.
+// keyspace.Stale it works without quorum.
 func List(ctx context.Context, store clientv3.KV, options ...clientv3.OpOption) ([]Entry, int64, error) {
-	options = append([]clientv3.OpOption{clientv3.WithPrefix()}, options...)
-	reply, err := store.Txn(ctx).Then(clientv3.OpGet(layout.Nodes, options...), clientv3.OpGet(layout.Live, options...)).Commit()
+	var nodes []Node
+	var statuses []keyspace.Entry[Status]
+	revision, err := keyspace.FetchAll(ctx, store, []keyspace.Query{Nodes.To(&nodes), Live.ToEntries(&statuses)}, options...)
 	if err != nil {
 		return nil, 0, fmt.Errorf("cannot list the nodes: %w", err)
 	}
 	live := map[string]*Status{}
-	for _, kv := range reply.Responses[1].GetResponseRange().Kvs {
-		status := &Status{}
-		if json.Unmarshal(kv.Value, status) != nil { // one node must not hide the others
-			status = Unreadable()
+	for _, e := range statuses {
+		live[e.Name] = &e.Value
+		if e.IsDamaged { // one node must not hide the others
+			live[e.Name] = Unreadable()
 		}
-		live[strings.TrimPrefix(string(kv.Key), layout.Live)] = status
 	}
 	entries := []Entry{}
-	for _, kv := range reply.Responses[0].GetResponseRange().Kvs {
-		var n Node
-		if err := json.Unmarshal(kv.Value, &n); err != nil {
-			return nil, 0, fmt.Errorf("cannot decode %s: %w", kv.Key, err)
-		}
+	for _, n := range nodes {
 		entries = append(entries, Entry{Node: n, Status: live[n.Name]})
 	}
-	return entries, reply.Header.Revision, nil
+	return entries, revision, nil
 }
 
 // UnknownError is the name of a node that is not in the cluster.
@@ -55,18 +59,16 @@ func (e UnknownError) Error() string {
 
 // Get returns a node and the revision of its last change, or an UnknownError.
 func Get(ctx context.Context, store clientv3.KV, name string, options ...clientv3.OpOption) (Node, int64, error) {
-	var n Node
-	reply, err := store.Get(ctx, layout.Nodes+name, options...)
-	if err != nil {
-		return n, 0, fmt.Errorf("cannot read node %s: %w", name, err)
+	e, err := Nodes.At(name).Fetch(ctx, store, options...)
+	switch {
+	case err != nil:
+		err = fmt.Errorf("cannot read node %s: %w", name, err)
+	case !e.Exists():
+		err = UnknownError(name)
+	case e.IsDamaged:
+		err = fmt.Errorf("cannot decode node %s: %w", name, keyspace.ErrDamaged)
 	}
-	if len(reply.Kvs) == 0 {
-		return n, 0, UnknownError(name)
-	}
-	if err := json.Unmarshal(reply.Kvs[0].Value, &n); err != nil {
-		return n, 0, fmt.Errorf("cannot decode node %s: %w", name, err)
-	}
-	return n, reply.Kvs[0].ModRevision, nil
+	return e.Value, e.Revision, err
 }
 
 // Change edits a node's record by compare-and-swap. It needs the operator role.
@@ -79,17 +81,13 @@ func Change(ctx context.Context, store clientv3.KV, name string, edit func(*Node
 		if err := edit(&n); err != nil {
 			return n, err
 		}
-		value, err := json.Marshal(n)
-		if err != nil {
-			return n, err
-		}
-		key := layout.Nodes + name
-		reply, err := store.Txn(ctx).If(clientv3.Compare(clientv3.ModRevision(key), "=", revision)).Then(clientv3.OpPut(key, string(value))).Commit()
-		if err != nil {
-			return n, fmt.Errorf("cannot change node %s: %w", name, err)
-		}
-		if reply.Succeeded {
+		key := Nodes.At(name)
+		err = keyspace.Commit(ctx, store, []keyspace.Condition{key.Unchanged(revision)}, key.Put(n))
+		if err == nil {
 			return n, nil
+		}
+		if !errors.Is(err, keyspace.ErrConflict) {
+			return n, fmt.Errorf("cannot change node %s: %w", name, err)
 		}
 	}
 }

@@ -48,7 +48,7 @@ func TestARefusedChangeLeavesASecretAlone(t *testing.T) {
 	require.Len(t, after, 1)
 	require.Equal(t, before.Version, after[0].Version)
 
-	_, err = store.Put(ctx, layout.SecretValues+"other", string(encode(Secret{Spec: before})))
+	_, err = store.Put(ctx, layout.SecretValues+"other", valueKeys.At("other").Encode(Secret{Spec: before}))
 	require.NoError(t, err)
 	_, err = List(ctx, store)
 	require.ErrorContains(t, err, "cannot decode the secret other")

@@ -12,6 +12,7 @@ import (
 	clientv3 "go.etcd.io/etcd/client/v3"
 
 	"github.com/corebox-os/corebox/pkg/cluster/caller"
+	"github.com/corebox-os/corebox/pkg/cluster/keyspace"
 	"github.com/corebox-os/corebox/pkg/cluster/registry"
 	"github.com/corebox-os/corebox/pkg/model/layout"
 )
@@ -83,35 +84,20 @@ type snapshot struct {
 func (s Server) read(ctx context.Context, leaf *x509.Certificate, names []string) (snapshot, error) {
 	ctx, cancel := context.WithTimeout(ctx, requestTime)
 	defer cancel()
-	get := func(key string) clientv3.Op { return clientv3.OpGet(key, clientv3.WithSerializable()) }
-	reads := []clientv3.Op{get(layout.Nodes + leaf.Subject.CommonName), get(layout.Trust)}
-	for _, name := range names {
-		reads = append(reads, get(layout.SecretValues+name))
-	}
 	var stored snapshot
-	reply, err := s.Store.Txn(ctx).Then(reads...).Commit()
-	if err != nil {
+	queries := []keyspace.Query{registry.Nodes.At(leaf.Subject.CommonName).To(&stored.node), registry.TrustKey.To(&stored.trust)}
+	entries := make([]keyspace.Entry[Secret], len(names))
+	for i, name := range names {
+		queries = append(queries, valueKeys.At(name).ToEntry(&entries[i]))
+	}
+	if _, err := keyspace.FetchAll(ctx, s.Store, queries, keyspace.Stale()); err != nil {
 		return stored, fmt.Errorf("cannot read the store: %w", err)
 	}
-	node, trust, values := reply.Responses[0], reply.Responses[1], reply.Responses[2:]
-	for _, kv := range node.GetResponseRange().Kvs {
-		if err := json.Unmarshal(kv.Value, &stored.node); err != nil {
-			return stored, fmt.Errorf("cannot decode %s: %w", kv.Key, err)
-		}
-	}
-	for _, kv := range trust.GetResponseRange().Kvs {
-		if err := json.Unmarshal(kv.Value, &stored.trust); err != nil {
-			return stored, fmt.Errorf("cannot decode %s: %w", kv.Key, err)
-		}
-	}
-	for _, response := range values {
-		for _, kv := range response.GetResponseRange().Kvs {
-			one, err := decode(kv)
-			if err != nil { // it must not hold up the others
-				s.Log.WithError(err).Warn("skipped a secret")
-				continue
-			}
-			stored.secrets = append(stored.secrets, one)
+	for i, e := range entries {
+		if err := checkStored(names[i], e.Value); err == nil {
+			stored.secrets = append(stored.secrets, e.Value)
+		} else if e.Exists() { // it must not hold up the others
+			s.Log.WithError(err).Warn("skipped a secret")
 		}
 	}
 	return stored, nil

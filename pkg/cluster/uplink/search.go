@@ -12,7 +12,7 @@ import (
 	clientv3 "go.etcd.io/etcd/client/v3"
 
 	"github.com/corebox-os/corebox/pkg/base/clock"
-	"github.com/corebox-os/corebox/pkg/model/layout"
+	"github.com/corebox-os/corebox/pkg/cluster/registry"
 )
 
 // search renews the lease through the other replicas, and switches to the first that responds.
@@ -139,7 +139,7 @@ func (l *Link) catchesUp(ctx context.Context, replica netip.AddrPort) error {
 		return err
 	}
 	defer func() { _ = client.Close() }() // it only reads
-	_, err = client.Get(ctx, layout.FormatKey, clientv3.WithCountOnly())
+	_, err = registry.FormatKey.Range().Count(ctx, client)
 	return err
 }
 

@@ -10,12 +10,11 @@ import (
 	"reflect"
 	"time"
 
-	clientv3 "go.etcd.io/etcd/client/v3"
-
 	"github.com/corebox-os/corebox/pkg/base/cadence"
 	"github.com/corebox-os/corebox/pkg/base/clock"
 	"github.com/corebox-os/corebox/pkg/cluster/authority"
 	"github.com/corebox-os/corebox/pkg/cluster/join"
+	"github.com/corebox-os/corebox/pkg/cluster/keyspace"
 	"github.com/corebox-os/corebox/pkg/cluster/local"
 	"github.com/corebox-os/corebox/pkg/cluster/mirror"
 	"github.com/corebox-os/corebox/pkg/cluster/registry"
@@ -60,19 +59,15 @@ func (k *keeper) follow(ctx context.Context, env *Env) error {
 
 func (k *keeper) followOnce(ctx context.Context, env *Env) error {
 	keys := []string{layout.Nodes + env.Name, layout.Settings, layout.Trust, layout.FormatKey}
-	var reads []clientv3.Op
-	for _, key := range keys {
-		reads = append(reads, clientv3.OpGet(key, clientv3.WithSerializable()))
-	}
-	reply, err := env.Store.Txn(ctx).Then(reads...).Commit()
+	values, revision, err := keyspace.FetchRaw(ctx, env.Store, keys, keyspace.Stale())
 	if err != nil {
 		return nil //nolint:nilerr // the session reports an unreachable store
 	}
 	own, _ := env.state.get()
-	seen, err := decodeStored(registry.Values(reply), own)
+	seen, err := decodeStored(values, own)
 	switch {
 	case errors.As(err, new(*registry.DamageError)):
-		if !upToDate(ctx, env, reply.Header.Revision) {
+		if !upToDate(ctx, env, revision) {
 			return nil // a new replica is empty at first
 		}
 		k.stored.set(nil)
@@ -83,7 +78,7 @@ func (k *keeper) followOnce(ctx context.Context, env *Env) error {
 		k.stored.set(seen)
 		env.Report(keysTopic, nil)
 	}
-	_ = mirror.Await(ctx, env.Store, reply.Header.Revision, keys...) // the session reports an unreachable store
+	_ = mirror.Await(ctx, env.Store, revision, keys...) // the session reports an unreachable store
 	return nil
 }
 
@@ -108,12 +103,8 @@ func decodeStored(values map[string][]byte, own local.State) (*stored, error) {
 func upToDate(ctx context.Context, env *Env, revision int64) bool {
 	ctx, cancel := context.WithTimeout(ctx, callTimeout)
 	defer cancel()
-	var unchanged []clientv3.Cmp
-	for _, key := range []string{layout.Settings, layout.Trust, layout.FormatKey} {
-		unchanged = append(unchanged, clientv3.Compare(clientv3.ModRevision(key), "<", revision+1))
-	}
-	reply, err := env.Store.Txn(ctx).If(unchanged...).Then(clientv3.OpGet(layout.FormatKey)).Commit()
-	return err == nil && reply.Succeeded
+	unchanged := []keyspace.Condition{registry.SettingsKey.NotAfter(revision), registry.TrustKey.NotAfter(revision), registry.FormatKey.NotAfter(revision)}
+	return keyspace.Commit(ctx, env.Store, unchanged) == nil
 }
 
 // run returns when ctx ends, or when the components have to start anew.

@@ -9,6 +9,7 @@ import (
 	"github.com/corebox-os/corebox/pkg/app/node/follower"
 	"github.com/corebox-os/corebox/pkg/base/clock"
 	"github.com/corebox-os/corebox/pkg/cluster/local"
+	"github.com/corebox-os/corebox/pkg/cluster/registry"
 	"github.com/corebox-os/corebox/pkg/cluster/uplink"
 	"github.com/corebox-os/corebox/pkg/control/rollout"
 	"github.com/corebox-os/corebox/pkg/model/layout"
@@ -92,7 +93,7 @@ func awaitOwnReplica(ctx context.Context, env *Env, limit time.Duration) error {
 	ctx, cancel := context.WithTimeout(ctx, limit)
 	defer cancel()
 	for {
-		_, err := store.Get(ctx, layout.FormatKey)
+		_, err := registry.FormatKey.Fetch(ctx, store)
 		if err == nil || !clock.Sleep(ctx, 200*time.Millisecond) {
 			return err
 		}

@@ -8,6 +8,7 @@ import (
 
 	clientv3 "go.etcd.io/etcd/client/v3"
 
+	"github.com/corebox-os/corebox/pkg/cluster/keyspace"
 	"github.com/corebox-os/corebox/pkg/cluster/registry"
 	"github.com/corebox-os/corebox/pkg/cluster/relay"
 )
@@ -35,7 +36,7 @@ func (m *memberAddresses) contains(ctx context.Context, address netip.Addr) (boo
 	if m.known[address] && time.Since(m.read) < time.Second {
 		return true, nil
 	}
-	entries, _, err := registry.List(ctx, m.store, clientv3.WithSerializable())
+	entries, _, err := registry.List(ctx, m.store, keyspace.Stale())
 	if err != nil {
 		return false, err
 	}

@@ -11,14 +11,13 @@ import (
 	"slices"
 	"time"
 
-	"go.etcd.io/etcd/api/v3/mvccpb"
 	clientv3 "go.etcd.io/etcd/client/v3"
 
 	"github.com/corebox-os/corebox/pkg/base/clock"
+	"github.com/corebox-os/corebox/pkg/cluster/keyspace"
 	"github.com/corebox-os/corebox/pkg/cluster/local"
 	"github.com/corebox-os/corebox/pkg/cluster/registry"
 	"github.com/corebox-os/corebox/pkg/model/finding"
-	"github.com/corebox-os/corebox/pkg/model/layout"
 	"github.com/corebox-os/corebox/pkg/model/project"
 )
 
@@ -61,7 +60,7 @@ func (a *agent) stayLive(ctx context.Context, env *Env) {
 
 // session returns nil when the link no longer has the lease, or ctx has ended.
 func (a *agent) session(ctx context.Context, env *Env, lease clientv3.LeaseID) error {
-	key, bootID := layout.Live+env.Name, a.BootID()
+	key, bootID := liveKey(env), a.BootID()
 	written := status(env, bootID)
 	if err := claim(ctx, env, lease, bootID, written); err != nil {
 		return err
@@ -83,13 +82,14 @@ func (a *agent) session(ctx context.Context, env *Env, lease clientv3.LeaseID) e
 		var retry <-chan time.Time
 		if value := status(env, bootID); value != written {
 			call, cancel := context.WithTimeout(alive, callTimeout)
-			reply, err := env.Store.Txn(call).If(clientv3.Compare(clientv3.LeaseValue(key), "=", lease)).Then(clientv3.OpPut(key, value, clientv3.WithLease(lease))).Commit()
+			err := keyspace.Commit(call, env.Store, []keyspace.Condition{key.Under(lease)}, key.PutUnder(lease, value))
 			cancel()
 			written = value
+			if errors.Is(err, keyspace.ErrConflict) {
+				return errors.New("this node's status was deleted from the store")
+			}
 			if err != nil {
 				written, retry = "", time.After(time.Second)
-			} else if !reply.Succeeded {
-				return errors.New("this node's status was deleted from the store")
 			}
 		}
 		select {
@@ -108,30 +108,28 @@ func (a *agent) session(ctx context.Context, env *Env, lease clientv3.LeaseID) e
 	}
 }
 
+// liveKey has the node's status as text, which a session compares with what it has written.
+func liveKey(env *Env) keyspace.Key[string] { return keyspace.Key[string](registry.Live.At(env.Name)) }
+
 // claim writes the node's status under its lease, unless another boot holds the key.
 func claim(ctx context.Context, env *Env, lease clientv3.LeaseID, bootID, value string) error {
 	ctx, cancel := context.WithTimeout(ctx, callTimeout)
 	defer cancel()
-	key := layout.Live + env.Name
-	held, err := env.Store.Get(ctx, key)
+	key := liveKey(env)
+	held, err := key.Fetch(ctx, env.Store)
 	if err != nil {
 		return err
 	}
-	var revision int64
-	for _, kv := range held.Kvs {
-		var other registry.Status
-		revision = kv.ModRevision
-		err := json.Unmarshal(kv.Value, &other)
-		hasOtherLease := kv.Lease != 0 && kv.Lease != int64(lease)
-		if err == nil && other.BootID != bootID && hasOtherLease {
-			revision, err = outlast(ctx, env, lease, kv)
-			if err != nil {
-				return err
-			}
+	other, isValid := registry.Live.At(env.Name).Decode([]byte(held.Value))
+	hasOtherLease := held.Lease != 0 && held.Lease != lease
+	if isValid && other.BootID != bootID && hasOtherLease {
+		held.Revision, err = outlast(ctx, env, lease, held)
+		if err != nil {
+			return err
 		}
 	}
-	reply, err := env.Store.Txn(ctx).If(clientv3.Compare(clientv3.ModRevision(key), "=", revision)).Then(clientv3.OpPut(key, value, clientv3.WithLease(lease))).Commit()
-	if err == nil && !reply.Succeeded {
+	err = keyspace.Commit(ctx, env.Store, []keyspace.Condition{key.Unchanged(held.Revision)}, key.PutUnder(lease, value))
+	if errors.Is(err, keyspace.ErrConflict) {
 		err = errors.New("this node's status changed while it registered")
 	}
 	return err
@@ -139,8 +137,8 @@ func claim(ctx context.Context, env *Env, lease clientv3.LeaseID, bootID, value 
 
 // outlast carries the status of another boot over the end of its lease, so that a node which has rebooted quickly never shows
 // as down. It returns the key's revision AFTER that lease has expired. If the lease is renewed instead, it gets the key back.
-func outlast(ctx context.Context, env *Env, lease clientv3.LeaseID, held *mvccpb.KeyValue) (revision int64, err error) {
-	key, theirs := string(held.Key), clientv3.LeaseID(held.Lease)
+func outlast(ctx context.Context, env *Env, lease clientv3.LeaseID, held keyspace.Entry[string]) (revision int64, err error) {
+	key, theirs := liveKey(env), held.Lease
 	refusal := fmt.Errorf("%s is live under another boot ID: that was its last boot, or else this node is a clone", env.Name)
 	left, err := env.Store.TimeToLive(ctx, theirs)
 	if err != nil {
@@ -150,23 +148,27 @@ func outlast(ctx context.Context, env *Env, lease clientv3.LeaseID, held *mvccpb
 	if left.TTL >= ending {
 		return 0, refusal
 	}
-	attach := func(ctx context.Context, to clientv3.LeaseID, at int64) (*clientv3.TxnResponse, error) {
-		return env.Store.Txn(ctx).If(clientv3.Compare(clientv3.ModRevision(key), "=", at)).Then(clientv3.OpPut(key, string(held.Value), clientv3.WithLease(to))).Commit()
+	attach := func(ctx context.Context, to clientv3.LeaseID, at int64) (int64, error) {
+		revision, err := keyspace.CommitAt(ctx, env.Store, []keyspace.Condition{key.Unchanged(at)}, key.PutUnder(to, held.Value))
+		if errors.Is(err, keyspace.ErrConflict) {
+			return 0, refusal
+		}
+		return revision, err
 	}
-	taken, err := attach(ctx, lease, held.ModRevision)
-	if err != nil || !taken.Succeeded {
-		return 0, cmp.Or(err, refusal)
+	taken, err := attach(ctx, lease, held.Revision)
+	if err != nil {
+		return 0, err
 	}
 	for err == nil && left.TTL < ending {
 		if left.GrantedTTL == 0 { // the store no longer has it
-			return taken.Header.Revision, nil
+			return taken, nil
 		}
 		clock.Sleep(ctx, 100*time.Millisecond)
 		left, err = env.Store.TimeToLive(ctx, theirs)
 	}
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), time.Second)
 	defer cancel()
-	_, err = attach(ctx, theirs, taken.Header.Revision)
+	_, err = attach(ctx, theirs, taken)
 	return 0, cmp.Or(err, refusal)
 }
 
@@ -175,10 +177,9 @@ func outlast(ctx context.Context, env *Env, lease clientv3.LeaseID, held *mvccpb
 func signOff(ctx context.Context, env *Env, lease clientv3.LeaseID) {
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), time.Second)
 	defer cancel()
-	key := layout.Live + env.Name
-	ours := clientv3.Compare(clientv3.LeaseValue(key), "=", lease)
-	_, _ = env.Store.Txn(ctx).If(ours).Then(clientv3.OpDelete(key)).Commit() // it expires otherwise
-	_, _ = env.Store.KeepAliveOnce(ctx, lease)                               // or they go a little sooner
+	key := liveKey(env)
+	_ = keyspace.Commit(ctx, env.Store, []keyspace.Condition{key.Under(lease)}, key.Delete()) // it expires otherwise
+	_, _ = env.Store.KeepAliveOnce(ctx, lease)                                                // or they go a little sooner
 }
 
 func status(env *Env, bootID string) string {

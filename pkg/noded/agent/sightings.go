@@ -2,16 +2,12 @@ package agent
 
 import (
 	"context"
-	"encoding/json"
 	"slices"
-	"strings"
 	"time"
 
-	clientv3 "go.etcd.io/etcd/client/v3"
-
+	"github.com/corebox-os/corebox/pkg/cluster/keyspace"
 	"github.com/corebox-os/corebox/pkg/cluster/local"
 	"github.com/corebox-os/corebox/pkg/cluster/registry"
-	"github.com/corebox-os/corebox/pkg/model/layout"
 )
 
 // sightings are the times at which a replica last saw each node live. They go to the store only
@@ -62,30 +58,25 @@ func noteVersions(before map[string]string, entries []registry.Entry) map[string
 func (s *sightings) record(ctx context.Context, env *Env, entries []registry.Entry, versions map[string]string) error {
 	ctx, cancel := context.WithTimeout(ctx, peerInterval)
 	defer cancel()
-	reply, err := env.Store.Get(ctx, layout.LastSeen, clientv3.WithPrefix(), clientv3.WithKeysOnly(), clientv3.WithSerializable())
+	stored, err := registry.LastSeen.FetchNames(ctx, env.Store, keyspace.Stale())
 	if err != nil {
 		return err
 	}
-	var stored []string
-	for _, kv := range reply.Kvs {
-		stored = append(stored, strings.TrimPrefix(string(kv.Key), layout.LastSeen))
-	}
 	put, remove := s.update(entries, stored, time.Now().Truncate(time.Second).UTC())
-	var writes []clientv3.Op
+	var writes []keyspace.Write
 	for name, last := range put {
-		value, _ := json.Marshal(last)                                                        // the present is a valid time
-		version, _ := json.Marshal(registry.LastVersion{Version: versions[name], Seen: last}) // likewise
-		writes = append(writes, clientv3.OpPut(layout.LastSeen+name, string(value)), clientv3.OpPut(layout.LastVersions+name, string(version)))
+		version := registry.LastVersion{Version: versions[name], Seen: last}
+		writes = append(writes, registry.LastSeen.At(name).Put(last), registry.LastVersions.At(name).Put(version))
 	}
 	for _, name := range remove {
-		writes = append(writes, clientv3.OpDelete(layout.LastSeen+name), clientv3.OpDelete(layout.LastVersions+name))
+		writes = append(writes, registry.LastSeen.At(name).Delete(), registry.LastVersions.At(name).Delete())
 	}
 	return writeAsOperator(ctx, env, writes)
 }
 
 // writeAsOperator needs no conditions: replicas agree to within a round, and the next one
 // removes a time that was written too late.
-func writeAsOperator(ctx context.Context, env *Env, writes []clientv3.Op) error {
+func writeAsOperator(ctx context.Context, env *Env, writes []keyspace.Write) error {
 	if len(writes) == 0 {
 		return nil
 	}
@@ -96,7 +87,7 @@ func writeAsOperator(ctx context.Context, env *Env, writes []clientv3.Op) error 
 	defer func() { _ = store.Close() }() // every write was acknowledged before
 	const maxOps = 100                   // kvd takes 128
 	for batch := range slices.Chunk(writes, maxOps) {
-		if _, err := store.Txn(ctx).Then(batch...).Commit(); err != nil {
+		if err := keyspace.Commit(ctx, store, nil, batch...); err != nil {
 			return err
 		}
 	}

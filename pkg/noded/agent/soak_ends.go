@@ -2,18 +2,16 @@ package agent
 
 import (
 	"context"
-	"encoding/json"
 	"maps"
 	"slices"
 	"time"
-
-	clientv3 "go.etcd.io/etcd/client/v3"
 
 	"github.com/corebox-os/corebox/pkg/app/node/workload"
 	"github.com/corebox-os/corebox/pkg/base/clock"
 	"github.com/corebox-os/corebox/pkg/cluster/registry"
 	"github.com/corebox-os/corebox/pkg/control/keys"
 	"github.com/corebox-os/corebox/pkg/control/rollout"
+	"github.com/corebox-os/corebox/pkg/control/upgrades"
 	"github.com/corebox-os/corebox/pkg/model/layout"
 )
 
@@ -78,23 +76,21 @@ func (s *soakEnds) batches(ctx context.Context) (_ map[string]rollout.Batch, may
 	defer cancel()
 	batches, soaks := map[string]rollout.Batch{}, workload.Node{Root: s.env.Root}.Soaks()
 	for _, soak := range soaks {
-		var r rollout.Rollout
-		if keys.GetJSON(ctx, s.env.Store, layout.GroupRollouts+soak.Group, &r) == nil {
+		if r, err := keys.Rollouts.At(soak.Group).Get(ctx, s.env.Store); err == nil {
 			batches[soak.Group] = r.Batch
 		}
 	}
 	if !s.mayBeOfUpgrade {
 		return batches, len(soaks) > 0
 	}
-	reply, err := s.env.Store.Get(ctx, layout.UpgradeCourses, clientv3.WithPrefix())
+	courses, err := upgrades.Courses.FetchValues(ctx, s.env.Store)
 	if err != nil {
 		return batches, true
 	}
 	s.mayBeOfUpgrade = false
-	for _, kv := range reply.Kvs {
-		var course rollout.Course
-		if json.Unmarshal(kv.Value, &course) == nil && slices.Contains(course.Unproved(), s.env.Name) {
-			batches[string(kv.Key)], s.mayBeOfUpgrade = course.Batch, true
+	for name, course := range courses {
+		if slices.Contains(course.Unproved(), s.env.Name) {
+			batches[layout.UpgradeCourses+name], s.mayBeOfUpgrade = course.Batch, true
 		}
 	}
 	return batches, len(soaks) > 0 || s.mayBeOfUpgrade

@@ -47,14 +47,14 @@ func runUpkeep(ctx context.Context, env *Env) error {
 func guardCA(ctx context.Context, env *Env, store *clientv3.Client) {
 	for clock.Sleep(ctx, time.Second) {
 		call, cancel := context.WithTimeout(ctx, callTimeout)
-		reply, err := store.Get(call, layout.CAKeys, clientv3.WithCountOnly())
+		stored, err := registry.CAKey.Fetch(call, store)
 		if err == nil {
-			_, err = registry.ReadCA(call, store)
+			_, err = registry.DecodeCA([]byte(stored.Value))
 		}
 		cancel()
 		if err == nil || errors.As(err, new(*registry.DamageError)) {
 			env.Report(caTopic, err)
-			_ = mirror.Await(ctx, store, reply.Header.Revision, layout.CAKeys) // the session reports an unreachable store
+			_ = mirror.Await(ctx, store, stored.ReadAt, layout.CAKeys) // the session reports an unreachable store
 		}
 	}
 }

@@ -8,15 +8,13 @@ import (
 	"strings"
 	"time"
 
-	clientv3 "go.etcd.io/etcd/client/v3"
-
 	"github.com/corebox-os/corebox/pkg/base/cadence"
 	"github.com/corebox-os/corebox/pkg/base/redact"
 	"github.com/corebox-os/corebox/pkg/base/systemd"
 	"github.com/corebox-os/corebox/pkg/cluster/aging"
+	"github.com/corebox-os/corebox/pkg/cluster/keyspace"
 	"github.com/corebox-os/corebox/pkg/cluster/registry"
 	"github.com/corebox-os/corebox/pkg/model/finding"
-	"github.com/corebox-os/corebox/pkg/model/layout"
 	"github.com/corebox-os/corebox/pkg/noded/notify"
 )
 
@@ -75,7 +73,7 @@ func (e *Env) announceReboot(ctx context.Context, bootID string) {
 	defer cancel()
 	lease, err := e.Store.Grant(ctx, int64(notify.Excuse.Seconds()))
 	if err == nil {
-		_, err = e.Store.Put(ctx, layout.Reboots+e.Name, bootID, clientv3.WithLease(lease.ID))
+		err = keyspace.Commit(ctx, e.Store, nil, registry.Reboots.At(e.Name).PutUnder(lease.ID, bootID))
 	}
 	if err != nil {
 		e.Log.WithError(err).Info("cannot announce the reboot")

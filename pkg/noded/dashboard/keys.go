@@ -12,6 +12,7 @@ import (
 	"go.etcd.io/etcd/api/v3/mvccpb"
 	clientv3 "go.etcd.io/etcd/client/v3"
 
+	"github.com/corebox-os/corebox/pkg/cluster/keyspace"
 	"github.com/corebox-os/corebox/pkg/model/layout"
 )
 
@@ -67,10 +68,10 @@ func (b *browser) read(ctx context.Context, store clientv3.KV) (page, error) {
 	p := page{Keys: []key{}}
 	var found []*mvccpb.KeyValue
 	for _, s := range b.spans() {
-		ops := []clientv3.Op{clientv3.OpGet(s.start, clientv3.WithRange(s.end), clientv3.WithSerializable(), clientv3.WithCountOnly())}
+		ops := []clientv3.Op{clientv3.OpGet(s.start, clientv3.WithRange(s.end), keyspace.Stale(), clientv3.WithCountOnly())}
 		s.start = max(s.start, b.from)
 		if !s.empty() {
-			ops = append(ops, clientv3.OpGet(s.start, clientv3.WithRange(s.end), clientv3.WithSerializable(), clientv3.WithKeysOnly(), clientv3.WithLimit(pageSize+1)))
+			ops = append(ops, clientv3.OpGet(s.start, clientv3.WithRange(s.end), keyspace.Stale(), clientv3.WithKeysOnly(), clientv3.WithLimit(pageSize+1)))
 		}
 		reply, err := store.Txn(ctx).Then(ops...).Commit()
 		if err != nil {
@@ -86,7 +87,7 @@ func (b *browser) read(ctx context.Context, store clientv3.KV) (page, error) {
 	for _, kv := range found {
 		k := b.shown[string(kv.Key)]
 		if k.Revision != kv.ModRevision {
-			reply, err := store.Get(ctx, string(kv.Key), clientv3.WithSerializable())
+			reply, err := store.Get(ctx, string(kv.Key), keyspace.Stale())
 			if err != nil {
 				return p, fmt.Errorf("cannot read a key: %w", err)
 			} else if len(reply.Kvs) == 0 {

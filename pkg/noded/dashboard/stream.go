@@ -11,7 +11,6 @@ import (
 	"time"
 
 	"go.etcd.io/etcd/api/v3/mvccpb"
-	clientv3 "go.etcd.io/etcd/client/v3"
 
 	"github.com/corebox-os/corebox/pkg/app/client/overview"
 	"github.com/corebox-os/corebox/pkg/app/store/records"
@@ -20,6 +19,7 @@ import (
 	"github.com/corebox-os/corebox/pkg/cluster/events"
 	"github.com/corebox-os/corebox/pkg/cluster/keyspace"
 	"github.com/corebox-os/corebox/pkg/cluster/mirror"
+	"github.com/corebox-os/corebox/pkg/cluster/registry"
 	"github.com/corebox-os/corebox/pkg/control/rollout"
 	"github.com/corebox-os/corebox/pkg/control/upgrades"
 	"github.com/corebox-os/corebox/pkg/model/layout"
@@ -75,7 +75,7 @@ func (s *Server) read(ctx context.Context, keys *browser, quorum bool) (_ *snaps
 		}
 	}
 	var servicesErr, eventsErr error
-	now.Events, eventsErr = events.Latest(ctx, s.store, shownEvents, clientv3.WithSerializable())
+	now.Events, eventsErr = events.Latest(ctx, s.store, shownEvents, keyspace.Stale())
 	now.Services, servicesErr = discovery.List(ctx, s.store, "")
 	now.Keys, err = keys.read(ctx, s.store)
 	return now, cluster.Revision, errors.Join(groupsErr, servicesErr, eventsErr, err)
@@ -172,7 +172,7 @@ func watched(keys *browser) (ranges []keyspace.Range) {
 func (s *Server) checkQuorum(ctx context.Context) (problem string) {
 	ctx, cancel := context.WithTimeout(ctx, readTimeout)
 	defer cancel()
-	if _, err := s.store.Get(ctx, layout.FormatKey); err != nil {
+	if _, err := registry.FormatKey.Fetch(ctx, s.store); err != nil {
 		return "The store has no quorum or cannot be reached. This is its last known state."
 	}
 	return ""

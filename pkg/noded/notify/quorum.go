@@ -12,6 +12,7 @@ import (
 
 	"github.com/corebox-os/corebox/pkg/base/atomicfile"
 	"github.com/corebox-os/corebox/pkg/base/jsonfile"
+	"github.com/corebox-os/corebox/pkg/cluster/keyspace"
 	"github.com/corebox-os/corebox/pkg/cluster/notifyconf"
 	"github.com/corebox-os/corebox/pkg/cluster/registry"
 	"github.com/corebox-os/corebox/pkg/model/finding"
@@ -58,7 +59,7 @@ func accepts(ctx context.Context, address netip.AddrPort) bool {
 func (q *quorumAlarm) readCopy(ctx context.Context) {
 	ctx, cancel := context.WithTimeout(ctx, storeTimeout)
 	defer cancel()
-	s, err := load(ctx, q.store, clientv3.WithSerializable())
+	s, err := load(ctx, q.store, keyspace.Stale())
 	if err != nil {
 		return
 	}
@@ -66,7 +67,7 @@ func (q *quorumAlarm) readCopy(ctx context.Context) {
 	if q.settings.Webhook == "" {
 		return
 	}
-	entries, _, err := registry.List(ctx, q.store, clientv3.WithSerializable())
+	entries, _, err := registry.List(ctx, q.store, keyspace.Stale())
 	if err != nil {
 		return
 	}
@@ -76,8 +77,8 @@ func (q *quorumAlarm) readCopy(ctx context.Context) {
 			q.earlier = append(q.earlier, e.Address)
 		}
 	}
-	marks, err := q.store.Get(ctx, layout.Reboots, clientv3.WithPrefix(), clientv3.WithCountOnly(), clientv3.WithSerializable())
-	q.isRebooting = err == nil && marks.Count > 0
+	marks, err := registry.Reboots.Range().Count(ctx, q.store, keyspace.Stale())
+	q.isRebooting = err == nil && marks > 0
 }
 
 // round takes whether the last read has reached a quorum.
@@ -106,7 +107,7 @@ func (q *quorumAlarm) round(ctx context.Context, hasQuorum bool, now time.Time) 
 	}
 	if next := q.tracker.after(q.sent, due); !maps.Equal(next, q.sent) {
 		q.sent = next
-		_ = atomicfile.Write(q.file, []byte(encode(next)), 0o600) // a restart then repeats a message, or loses its end
+		_ = atomicfile.Write(q.file, []byte(sentKey.Encode(next)), 0o600) // a restart then repeats a message, or loses its end
 	}
 }
 

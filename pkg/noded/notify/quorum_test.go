@@ -32,7 +32,7 @@ func (s *loneStore) Get(ctx context.Context, key string, options ...clientv3.OpO
 
 func TestALostQuorumIsOneMessageAndItsEndAnother(t *testing.T) {
 	f := newFixture(t)
-	f.put(notifyconf.Key, encode(notifyconf.Settings{Webhook: f.url, Template: notifyconf.Placeholder, Delay: notifyconf.DefaultDelay}))
+	f.put(layout.NotificationSettings, notifyconf.Key.Encode(notifyconf.Settings{Webhook: f.url, Template: notifyconf.Placeholder, Delay: notifyconf.DefaultDelay}))
 	f.put(layout.Live+"a", `{"compose": 9}`)
 	store, dir, seesA := &loneStore{KV: f.store.KV}, t.TempDir(), true
 	start := func(node string) *quorumAlarm {
@@ -76,7 +76,7 @@ func TestALostQuorumIsOneMessageAndItsEndAnother(t *testing.T) {
 
 func TestNoReplicaLeavesTheMessageToOneThatCannotSendIt(t *testing.T) {
 	f := newFixture(t)
-	f.put(notifyconf.Key, encode(notifyconf.Settings{Webhook: f.url, Template: notifyconf.Placeholder, Delay: notifyconf.DefaultDelay}))
+	f.put(layout.NotificationSettings, notifyconf.Key.Encode(notifyconf.Settings{Webhook: f.url, Template: notifyconf.Placeholder, Delay: notifyconf.DefaultDelay}))
 	f.put(layout.Live+"a", `{"compose": 9}`)
 	b := newQuorumAlarm(f.store.KV, "b", filepath.Join(t.TempDir(), "sent"))
 	b.responds = func(_ context.Context, to netip.AddrPort) bool { return to.Port() != layout.PeerPort } // its kvd has not started
@@ -89,7 +89,7 @@ func TestNoReplicaLeavesTheMessageToOneThatCannotSendIt(t *testing.T) {
 
 func TestRunTellsOfALostQuorum(t *testing.T) {
 	f := newFixture(t)
-	f.put(notifyconf.Key, encode(notifyconf.Settings{Webhook: f.url, Template: notifyconf.Placeholder, Delay: 5 * time.Second}))
+	f.put(layout.NotificationSettings, notifyconf.Key.Encode(notifyconf.Settings{Webhook: f.url, Template: notifyconf.Placeholder, Delay: 5 * time.Second}))
 	f.store.KV = &loneStore{KV: f.store.KV}
 	var running sync.WaitGroup
 	t.Cleanup(running.Wait)

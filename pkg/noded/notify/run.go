@@ -143,10 +143,10 @@ func (n *notifier) round(ctx context.Context, s stored, now time.Time) {
 		n.deliver(ctx, due, now)
 	}
 	if !maps.Equal(n.announced, s.announced) {
-		n.save(ctx, isAt(updatesKey, s.announcedRevision), clientv3.OpPut(updatesKey, encode(n.announced)))
+		n.save(ctx, updatesKey.Unchanged(s.announcedRevision), updatesKey.Put(n.announced))
 	}
 	if !maps.Equal(n.sent, s.sent) {
-		n.save(ctx, isAt(sentKey, s.sentRevision), clientv3.OpPut(sentKey, encode(n.sent)))
+		n.save(ctx, sentKey.Unchanged(s.sentRevision), sentKey.Put(n.sent))
 	}
 }
 
@@ -181,7 +181,7 @@ func (n *notifier) deliver(ctx context.Context, due news, now time.Time) {
 func (n *notifier) save(ctx context.Context, condition clientv3.Cmp, write clientv3.Op) {
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), storeTimeout)
 	defer cancel()
-	_, _ = n.store.Txn(ctx).If(condition).Then(write).Commit()
+	_ = keyspace.Commit(ctx, n.store, []keyspace.Condition{condition}, write)
 }
 
 func (n *notifier) report(topic string, err error) {
@@ -199,7 +199,7 @@ func (n *notifier) standBy() {
 	n.warn(heartbeatTopic, nil)
 }
 
-func (n *notifier) runTests(ctx context.Context, tests map[string]test) {
+func (n *notifier) runTests(ctx context.Context, tests map[keyspace.Key[test]]test) {
 	for key, t := range tests {
 		if t.Node != n.node || t.Done {
 			continue
@@ -208,8 +208,7 @@ func (n *notifier) runTests(ctx context.Context, tests map[string]test) {
 		if err := n.try(ctx, t.Settings); err != nil {
 			result.Failure = err.Error()
 		}
-		isAwaited := clientv3.Compare(clientv3.Version(key), "=", 1)
-		n.save(ctx, isAwaited, clientv3.OpPut(key, encode(result), clientv3.WithIgnoreLease()))
+		n.save(ctx, key.WrittenOnce(), key.Replace(result)) // unless the command has given up, or has its result
 	}
 }
 

@@ -96,11 +96,11 @@ type refusingTxn struct{ clientv3.Txn }
 
 func (s fullStore) Txn(ctx context.Context) clientv3.Txn { return refusingTxn{s.KV.Txn(ctx)} }
 
-func (t refusingTxn) If(...clientv3.Cmp) clientv3.Txn { return t.Txn.If(isAt(sentKey, -1)) }
+func (t refusingTxn) If(...clientv3.Cmp) clientv3.Txn { return t.Txn.If(sentKey.Unchanged(-1)) }
 
 func TestEachProblemArrivesOnce(t *testing.T) {
 	f := newFixture(t)
-	f.put(notifyconf.Key, encode(notifyconf.Settings{Webhook: f.url, Heartbeat: f.url, Template: notifyconf.Placeholder, Delay: notifyconf.DefaultDelay}))
+	f.put(layout.NotificationSettings, notifyconf.Key.Encode(notifyconf.Settings{Webhook: f.url, Heartbeat: f.url, Template: notifyconf.Placeholder, Delay: notifyconf.DefaultDelay}))
 	a, b := f.replica("a"), f.replica("b")
 	require.Empty(t, f.pass(a, b))
 	require.EqualValues(t, 5, f.beats.Load())
@@ -138,7 +138,7 @@ func TestEachProblemArrivesOnce(t *testing.T) {
 
 func TestNoHeartbeatWhileNoMessageCanBeSent(t *testing.T) {
 	f := newFixture(t)
-	f.put(notifyconf.Key, encode(notifyconf.Settings{Webhook: f.url, Heartbeat: f.url, Delay: notifyconf.DefaultDelay}))
+	f.put(layout.NotificationSettings, notifyconf.Key.Encode(notifyconf.Settings{Webhook: f.url, Heartbeat: f.url, Delay: notifyconf.DefaultDelay}))
 	a := f.replica("a")
 	beats := func() int {
 		f.pass(a)
@@ -188,7 +188,7 @@ func TestOnlyTestedSettingsAreStored(t *testing.T) {
 	}
 
 	f.status.Store(http.StatusOK)
-	f.put(sentKey, encode(record{"b: down": {}}))
+	f.put(layout.NotifiedProblems, sentKey.Encode(record{"b: down": {}}))
 	configure(Change{Webhook: new(f.url + "x")})
 	s, err := load(t.Context(), f.store)
 	require.NoError(t, err)

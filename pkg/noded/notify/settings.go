@@ -10,15 +10,9 @@ import (
 
 	clientv3 "go.etcd.io/etcd/client/v3"
 
+	"github.com/corebox-os/corebox/pkg/cluster/keyspace"
 	"github.com/corebox-os/corebox/pkg/cluster/mirror"
 	"github.com/corebox-os/corebox/pkg/cluster/notifyconf"
-	"github.com/corebox-os/corebox/pkg/model/layout"
-)
-
-const (
-	sentKey = layout.Notifications + "sent"
-	// testsPrefix + ID is a test, under the lease of the command that waits for it.
-	testsPrefix = layout.Notifications + "tests/"
 )
 
 // A Change has the settings that an operator has given, and nil for the others.
@@ -73,7 +67,7 @@ func Configure(ctx context.Context, store *clientv3.Client, c Change) (_ notifyc
 	if err != nil || isUnchanged {
 		return s, tester, err
 	}
-	writes := []clientv3.Op{clientv3.OpPut(notifyconf.Key, encode(s)), notifyconf.MarkOp(s.IsUndecided())}
+	writes := []keyspace.Write{notifyconf.Key.Put(s), notifyconf.MarkOp(s.IsUndecided())}
 	if s.Webhook != before.settings.Webhook {
 		latest, err := load(ctx, store) // messages may have gone out during the test
 		if err != nil {
@@ -82,10 +76,10 @@ func Configure(ctx context.Context, store *clientv3.Client, c Change) (_ notifyc
 		if s.Webhook == "" {
 			clear(latest.sent)
 		}
-		writes = append(writes, clientv3.OpPut(sentKey, encode(latest.sent.forNewReceiver())))
+		writes = append(writes, sentKey.Put(latest.sent.forNewReceiver()))
 	}
-	reply, err := store.Txn(ctx).If(isAt(notifyconf.Key, before.settingsRevision)).Then(writes...).Commit()
-	if err == nil && !reply.Succeeded {
+	err = keyspace.Commit(ctx, store, []keyspace.Condition{notifyconf.Key.Unchanged(before.settingsRevision)}, writes...)
+	if errors.Is(err, keyspace.ErrConflict) {
 		err = errors.New("somebody else has just changed the settings; repeat the command")
 	}
 	return s, tester, err
@@ -113,12 +107,12 @@ func requestTest(ctx context.Context, store *clientv3.Client, s notifyconf.Setti
 		return "", err
 	}
 	defer func() { _, _ = store.Revoke(ctx, lease.ID) }() // it expires otherwise
-	key := testsPrefix + rand.Text()
-	written, err := store.Put(ctx, key, encode(test{Settings: s, Node: sender}), clientv3.WithLease(lease.ID))
+	key := testKeys.At(rand.Text())
+	written, err := keyspace.CommitAt(ctx, store, nil, key.PutUnder(lease.ID, test{Settings: s, Node: sender}))
 	if err != nil {
 		return "", err
 	}
-	_ = mirror.Await(ctx, store, written.Header.Revision, key) // the read says whether there is a result
+	_ = mirror.Await(ctx, store, written, string(key)) // the read says whether there is a result
 	now, err := load(ctx, store)
 	switch result := now.tests[key]; {
 	case err != nil || !result.Done:

@@ -7,6 +7,7 @@ import (
 
 	"github.com/corebox-os/corebox/pkg/box/rehearsal"
 	"github.com/corebox-os/corebox/pkg/cluster/notifyconf"
+	"github.com/corebox-os/corebox/pkg/cluster/registry"
 	"github.com/corebox-os/corebox/pkg/model/layout"
 )
 
@@ -19,11 +20,10 @@ func (n *notifier) mark(ctx context.Context, s stored) {
 	ctx, cancel := context.WithTimeout(ctx, storeTimeout)
 	defer cancel()
 	isWanted := s.settings.IsUndecided() && s.damage == nil && !rehearsal.IsOn(n.root)
-	conditions := []clientv3.Cmp{isAt(notifyconf.Key, s.settingsRevision)}
+	conditions := []clientv3.Cmp{notifyconf.Key.Unchanged(s.settingsRevision)}
 	if isWanted {
 		// A restart writes nothing, and a store that has lost its cluster stays empty for the restore.
-		hasCluster := clientv3.Compare(clientv3.Version(layout.FormatKey), ">", 0)
-		conditions = append(conditions, isAt(layout.NoAlerts, 0), hasCluster)
+		conditions = append(conditions, notifyconf.NoAlerts.Absent(), registry.FormatKey.Present())
 	}
 	reply, err := n.store.Txn(ctx).If(conditions...).Then(notifyconf.MarkOp(isWanted)).Else(clientv3.OpGet(layout.FormatKey)).Commit()
 	if err != nil { // the next round tries again

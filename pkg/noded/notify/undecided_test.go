@@ -56,9 +56,9 @@ func TestTheWarningStandsUntilTheOwnerDecides(t *testing.T) {
 func TestTheMarkFollowsSettingsThatWereWrittenWithoutIt(t *testing.T) {
 	f := newFixture(t)
 	n := f.replica("a")
-	off, on := encode(notifyconf.Settings{Delay: notifyconf.DefaultDelay}), encode(notifyconf.Settings{Delay: notifyconf.DefaultDelay, Webhook: f.url})
+	off, on := notifyconf.Key.Encode(notifyconf.Settings{Delay: notifyconf.DefaultDelay}), notifyconf.Key.Encode(notifyconf.Settings{Delay: notifyconf.DefaultDelay, Webhook: f.url})
 	for _, text := range []string{off, on, off, "damaged"} {
-		f.put(notifyconf.Key, text)
+		f.put(layout.NotificationSettings, text)
 		s, err := load(t.Context(), f.store)
 		require.NoError(t, err)
 		n.mark(t.Context(), s)

@@ -12,14 +12,12 @@ import (
 	"github.com/corebox-os/corebox/pkg/app/store/records"
 	"github.com/corebox-os/corebox/pkg/control/rollout"
 	"github.com/corebox-os/corebox/pkg/control/upgrades"
-	"github.com/corebox-os/corebox/pkg/model/layout"
 	"github.com/corebox-os/corebox/pkg/model/project"
 )
 
 // This file finds the automatic updates and the upgrades that have succeeded. Nobody may have watched them, so each gets a message.
 
 const (
-	updatesKey = layout.Notifications + "updates"
 	// oldestUpdate keeps a new receiver from hearing of the whole history. It allows for the longest transaction.
 	oldestUpdate = 2 * project.LongestTransaction
 )

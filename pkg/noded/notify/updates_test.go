@@ -20,7 +20,7 @@ import (
 
 func TestEachSuccessfulUpdateArrivesOnce(t *testing.T) {
 	f := newFixture(t)
-	f.put(notifyconf.Key, encode(notifyconf.Settings{Webhook: f.url, Template: notifyconf.Placeholder, Delay: notifyconf.DefaultDelay}))
+	f.put(layout.NotificationSettings, notifyconf.Key.Encode(notifyconf.Settings{Webhook: f.url, Template: notifyconf.Placeholder, Delay: notifyconf.DefaultDelay}))
 	var group rollout.Group
 	state := rollout.Rollout{History: rollout.History{Earlier: map[int]rollout.Phase{}}}
 	store := func(author string, phase rollout.Phase, age time.Duration) {
@@ -53,7 +53,7 @@ func TestEachSuccessfulUpdateArrivesOnce(t *testing.T) {
 
 func TestAnUpgradeThatEndsSendsOneMessage(t *testing.T) {
 	f := newFixture(t)
-	f.put(notifyconf.Key, encode(notifyconf.Settings{Webhook: f.url, Template: notifyconf.Placeholder, Delay: notifyconf.DefaultDelay}))
+	f.put(layout.NotificationSettings, notifyconf.Key.Encode(notifyconf.Settings{Webhook: f.url, Template: notifyconf.Placeholder, Delay: notifyconf.DefaultDelay}))
 	store := func(attempt int, course upgrades.Course) {
 		order := upgrades.Order{Attempt: attempt, Images: []upgrades.Image{{Version: strconv.Itoa(attempt)}}}
 		course.Attempt = attempt

@@ -10,9 +10,10 @@ import (
 
 	"github.com/corebox-os/corebox/pkg/app/client/overview"
 	"github.com/corebox-os/corebox/pkg/app/store/records"
+	"github.com/corebox-os/corebox/pkg/cluster/keyspace"
+	"github.com/corebox-os/corebox/pkg/cluster/registry"
 	"github.com/corebox-os/corebox/pkg/control/rollout"
 	"github.com/corebox-os/corebox/pkg/model/finding"
-	"github.com/corebox-os/corebox/pkg/model/layout"
 )
 
 // look needs a quorum. The sender is the first live replica. The store's
@@ -40,20 +41,18 @@ func look(ctx context.Context, store *clientv3.Client) (v view, sender string, e
 
 // readReboots deletes the mark of a node that is back, or it would also excuse a crash.
 func readReboots(ctx context.Context, store clientv3.KV, nodes []overview.Node) (map[string]bool, error) {
-	marks, err := store.Get(ctx, layout.Reboots, clientv3.WithPrefix())
+	marks, _, err := registry.Reboots.Fetch(ctx, store)
 	if err != nil {
 		return nil, err
 	}
 	rebooting := map[string]bool{}
-	for _, mark := range marks.Kvs {
-		key := string(mark.Key)
-		name := strings.TrimPrefix(key, layout.Reboots)
+	for _, mark := range marks {
+		name, key := mark.Name, registry.Reboots.At(mark.Name)
 		rebooting[name] = !slices.ContainsFunc(nodes, func(n overview.Node) bool {
-			return n.Name == name && n.Status != nil && n.Status.BootID != string(mark.Value)
+			return n.Name == name && n.Status != nil && n.Status.BootID != mark.Value
 		})
 		if !rebooting[name] {
-			unchanged := clientv3.Compare(clientv3.ModRevision(key), "=", mark.ModRevision)
-			_, _ = store.Txn(ctx).If(unchanged).Then(clientv3.OpDelete(key)).Commit() // the next look tries again
+			_ = keyspace.Commit(ctx, store, []keyspace.Condition{key.Unchanged(mark.Revision)}, key.Delete()) // the next look tries again
 		}
 	}
 	return rebooting, nil

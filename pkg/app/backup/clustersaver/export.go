@@ -19,7 +19,6 @@ import (
 	"github.com/corebox-os/corebox/pkg/app/backup/savedcluster"
 	"github.com/corebox-os/corebox/pkg/app/store/blobstore"
 	"github.com/corebox-os/corebox/pkg/app/store/records"
-	"github.com/corebox-os/corebox/pkg/cluster/escrow"
 	"github.com/corebox-os/corebox/pkg/cluster/events"
 	"github.com/corebox-os/corebox/pkg/cluster/keyspace"
 	"github.com/corebox-os/corebox/pkg/cluster/mirror"
@@ -49,7 +48,7 @@ func configuration() []keyspace.Range {
 	return []keyspace.Range{
 		{Key: layout.Backups}, {Key: layout.Recovery}, {Key: layout.Settings}, {Key: layout.Trust}, {Key: notificationsKey}, {Key: kubernetesKey},
 		keyspace.Prefix(layout.Nodes), keyspace.Prefix(layout.GroupRollouts), keyspace.Prefix(layout.SecretValues), keyspace.Prefix(layout.RevokedKeys),
-		keyspace.Prefix(layout.Places), keyspace.Prefix(layout.Owed), keyspace.Prefix(escrow.VolumeKeysPrefix),
+		keyspace.Prefix(layout.Places), keyspace.Prefix(layout.Owed), keyspace.Prefix(layout.VolumeKeys),
 		{Key: layout.FollowSettings}, {Key: layout.FollowState}, keyspace.Prefix(layout.Pauses), {Key: layout.UpgradeOrders},
 	}
 }
@@ -157,9 +156,9 @@ func (e *export) readRevokedKeys(ctx context.Context) error {
 
 func (e *export) readVolumeKeys(ctx context.Context) error {
 	e.VolumeKeys = map[string]json.RawMessage{}
-	return e.each(ctx, keyspace.Prefix(escrow.VolumeKeysPrefix), func(key string, value []byte) {
+	return e.each(ctx, keyspace.Prefix(layout.VolumeKeys), func(key string, value []byte) {
 		if json.Valid(value) {
-			e.VolumeKeys[strings.TrimPrefix(key, escrow.VolumeKeysPrefix)] = value
+			e.VolumeKeys[strings.TrimPrefix(key, layout.VolumeKeys)] = value
 		} else {
 			e.Gaps = append(e.Gaps, fmt.Sprintf("it lacks the key of a volume, because %s is damaged; delete that", key))
 		}

@@ -21,7 +21,6 @@ import (
 	"github.com/corebox-os/corebox/pkg/app/backup/transfer"
 	"github.com/corebox-os/corebox/pkg/app/store/blobstore"
 	"github.com/corebox-os/corebox/pkg/app/store/records"
-	"github.com/corebox-os/corebox/pkg/cluster/escrow"
 	"github.com/corebox-os/corebox/pkg/cluster/events"
 	"github.com/corebox-os/corebox/pkg/cluster/local"
 	"github.com/corebox-os/corebox/pkg/cluster/pki"
@@ -333,7 +332,7 @@ func TestAGroupWhoseRecordIsDamagedIsNamed(t *testing.T) {
 func TestTheKeyOfAVolumeIsSavedAtOnce(t *testing.T) {
 	f := newFixture(t)
 	require.NotEmpty(t, f.after(0))
-	f.put(escrow.VolumeKeysPrefix+"n1/ab", `{"key":"generated"}`)
+	f.put(layout.VolumeKeys+"n1/ab", `{"key":"generated"}`)
 	require.NotEmpty(t, f.after(time.Minute))
 	require.Equal(t, map[string]json.RawMessage{"n1/ab": json.RawMessage(`{"key":"generated"}`)}, f.last().VolumeKeys)
 }

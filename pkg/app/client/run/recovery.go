@@ -17,7 +17,6 @@ import (
 	"github.com/corebox-os/corebox/pkg/app/store/records"
 	"github.com/corebox-os/corebox/pkg/box/datarecord"
 	"github.com/corebox-os/corebox/pkg/cluster/authority"
-	"github.com/corebox-os/corebox/pkg/cluster/escrow"
 	"github.com/corebox-os/corebox/pkg/cluster/events"
 	"github.com/corebox-os/corebox/pkg/cluster/notifyconf"
 	"github.com/corebox-os/corebox/pkg/cluster/registry"
@@ -81,7 +80,7 @@ func (r Runner) RestoreBase(ctx context.Context, from savedcluster.Cluster, sett
 	if err := r.restoreRecords(ctx, layout.RevokedKeys, from.RevokedKeys); err != nil { // BEFORE a group lists the key again
 		return fmt.Errorf("cannot restore the revoked SSH keys: %w", err)
 	}
-	if err := r.restoreRecords(ctx, escrow.VolumeKeysPrefix, from.VolumeKeys); err != nil {
+	if err := r.restoreRecords(ctx, layout.VolumeKeys, from.VolumeKeys); err != nil {
 		return fmt.Errorf("cannot restore the keys of encrypted volumes: %w", err)
 	}
 	if err := r.restoreEntries(ctx, from.Entries); err != nil {

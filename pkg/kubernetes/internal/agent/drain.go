@@ -7,6 +7,7 @@ import (
 
 	clientv3 "go.etcd.io/etcd/client/v3"
 
+	"github.com/corebox-os/corebox/pkg/cluster/keyspace"
 	"github.com/corebox-os/corebox/pkg/cluster/local"
 	"github.com/corebox-os/corebox/pkg/kubernetes/internal/plan"
 	"github.com/corebox-os/corebox/pkg/kubernetes/internal/record"
@@ -69,7 +70,7 @@ func BeforeReboot(ctx context.Context, store clientv3.KV) error {
 	}
 	call, cancel := context.WithTimeout(ctx, storeTimeout)
 	defer cancel()
-	cluster, err := record.Read(call, store, clientv3.WithSerializable())
+	cluster, err := record.Read(call, store, keyspace.Stale())
 	if err != nil || isAlone(cluster, node.Node.Name) {
 		return err
 	}

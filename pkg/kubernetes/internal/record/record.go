@@ -13,16 +13,19 @@ import (
 	clientv3 "go.etcd.io/etcd/client/v3"
 
 	"github.com/corebox-os/corebox/pkg/cluster/authority"
+	"github.com/corebox-os/corebox/pkg/cluster/keyspace"
 	"github.com/corebox-os/corebox/pkg/cluster/registry"
 	"github.com/corebox-os/corebox/pkg/kubernetes/internal/plan"
 	"github.com/corebox-os/corebox/pkg/model/layout"
 )
 
 const (
-	specKey     = layout.KubernetesSetup + "spec"
-	progressKey = layout.KubernetesSetup + "progress"
+	specKey     keyspace.Key[plan.Spec]     = layout.KubernetesSpec
+	progressKey keyspace.Key[plan.Progress] = layout.KubernetesProgress
+	reportKeys  keyspace.Map[plan.Report]   = layout.KubernetesReports
+	agentKeys   keyspace.Map[string]        = layout.KubernetesAgents
 
-	// Lock is the prefix of the mutex under which control-plane nodes change.
+	// Lock names the mutex under which control-plane nodes change. The mutex adds the slash of layout.KubernetesLock.
 	Lock = layout.KubernetesSetup + "lock"
 )
 
@@ -50,9 +53,9 @@ func Read(ctx context.Context, store clientv3.KV, options ...clientv3.OpOption) 
 	for _, kv := range reply.Kvs {
 		key := string(kv.Key)
 		switch {
-		case key == specKey:
+		case key == layout.KubernetesSpec:
 			err = json.Unmarshal(kv.Value, &c.Spec)
-		case key == progressKey:
+		case key == layout.KubernetesProgress:
 			err = json.Unmarshal(kv.Value, &c.Progress)
 		case strings.HasPrefix(key, layout.KubernetesAgents):
 			agents[strings.TrimPrefix(key, layout.KubernetesAgents)] = true
@@ -91,15 +94,7 @@ func Read(ctx context.Context, store clientv3.KV, options ...clientv3.OpOption) 
 
 // Publish stores a node's report, and marks its agent as running for the duration of a lease.
 func Publish(ctx context.Context, store clientv3.KV, name string, r plan.Report, lease clientv3.LeaseID) error {
-	value, err := json.Marshal(r)
-	if err != nil {
-		return err
-	}
-	_, err = store.Txn(ctx).Then(
-		clientv3.OpPut(layout.KubernetesReports+name, string(value)),
-		clientv3.OpPut(layout.KubernetesAgents+name, "", clientv3.WithLease(lease)),
-	).Commit()
-	if err != nil {
+	if err := keyspace.Commit(ctx, store, nil, reportKeys.At(name).Put(r), agentKeys.At(name).PutUnder(lease, "")); err != nil {
 		return fmt.Errorf("cannot store the node's report: %w", err)
 	}
 	return nil
@@ -107,7 +102,7 @@ func Publish(ctx context.Context, store clientv3.KV, name string, r plan.Report,
 
 // Forget deletes what is left of a node that has gone.
 func Forget(ctx context.Context, store clientv3.KV, name string) error {
-	if _, err := store.Delete(ctx, layout.KubernetesReports+name); err != nil {
+	if err := reportKeys.At(name).Remove(ctx, store); err != nil {
 		return fmt.Errorf("cannot delete the report of %s: %w", name, err)
 	}
 	return ChangeSpec(ctx, store, func(s *plan.Spec) error {
@@ -133,35 +128,23 @@ func ChangeProgress(ctx context.Context, store clientv3.KV, edit func(*plan.Prog
 	})
 }
 
-func change[T plan.Spec | plan.Progress](ctx context.Context, store clientv3.KV, key string, edit func(*T) error) error {
-	for {
-		read, err := store.Get(ctx, key)
+func change[T plan.Spec | plan.Progress](ctx context.Context, store clientv3.KV, key keyspace.Key[T], edit func(*T) error) error {
+	return keyspace.Retry(func() error {
+		e, err := key.Fetch(ctx, store)
 		if err != nil {
 			return fmt.Errorf("cannot read %s: %w", key, err)
 		}
-		var value T
-		var revision int64
-		for _, kv := range read.Kvs {
-			revision = kv.ModRevision
-			if err := json.Unmarshal(kv.Value, &value); err != nil {
-				return fmt.Errorf("cannot decode %s: %w", key, err)
-			}
+		if e.IsDamaged {
+			return fmt.Errorf("cannot decode %s: %w", key, keyspace.ErrDamaged)
 		}
-		if err := edit(&value); err != nil {
+		if err := edit(&e.Value); err != nil {
 			return err
 		}
-		text, err := json.Marshal(value)
-		if err != nil {
-			return err
-		}
-		written, err := store.Txn(ctx).If(clientv3.Compare(clientv3.ModRevision(key), "=", revision)).Then(clientv3.OpPut(key, string(text))).Commit()
-		if err != nil {
+		if err := keyspace.Commit(ctx, store, []keyspace.Condition{key.Unchanged(e.Revision)}, key.Put(e.Value)); err != nil {
 			return fmt.Errorf("cannot write %s: %w", key, err)
 		}
-		if written.Succeeded {
-			return nil
-		}
-	}
+		return nil
+	})
 }
 
 // Secret returns one of the cluster's secrets, whose Value is nil if it does not exist. It needs an operator.

@@ -5,7 +5,6 @@ package delivery
 
 import (
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"maps"
@@ -22,6 +21,7 @@ import (
 	"github.com/corebox-os/corebox/pkg/cluster/keyspace"
 	"github.com/corebox-os/corebox/pkg/cluster/local"
 	"github.com/corebox-os/corebox/pkg/cluster/mirror"
+	"github.com/corebox-os/corebox/pkg/cluster/registry"
 	"github.com/corebox-os/corebox/pkg/cluster/secret"
 	"github.com/corebox-os/corebox/pkg/model/layout"
 )
@@ -88,7 +88,7 @@ func (f *Follower) Run(ctx context.Context) {
 func (f *Follower) await(ctx context.Context, v view) {
 	ranges := []keyspace.Range{keyspace.Prefix(layout.SecretIndex), {Key: layout.Nodes + f.Node}}
 	for name := range f.waiting {
-		ranges = append(ranges, keyspace.Range{Key: turnsPrefix + name})
+		ranges = append(ranges, turnKeys.At(name).Range())
 	}
 	err := mirror.Watch(ctx, f.Store, ranges, v.revision, func([]*mvccpb.Event) bool { return false })
 	if err != nil {
@@ -106,7 +106,7 @@ func (f *Follower) plan(ctx context.Context) (view, plan, error) {
 	for name, r := range records {
 		held[name] = r.Version
 	}
-	v, err := f.read(ctx, clientv3.WithSerializable())
+	v, err := f.read(ctx, keyspace.Stale())
 	if err != nil {
 		return view{}, plan{}, err
 	}
@@ -124,28 +124,19 @@ func (f *Follower) plan(ctx context.Context) (view, plan, error) {
 func (f *Follower) read(ctx context.Context, options ...clientv3.OpOption) (view, error) {
 	ctx, cancel := context.WithTimeout(ctx, readTime)
 	defer cancel()
-	reply, err := f.Store.Txn(ctx).Then(
-		clientv3.OpGet(layout.Nodes+f.Node, options...),
-		clientv3.OpGet(layout.SecretIndex, append(options, clientv3.WithPrefix())...),
-	).Commit()
+	v := view{index: map[string]secret.Index{}}
+	var index []keyspace.Entry[secret.Index]
+	revision, err := keyspace.FetchAll(ctx, f.Store, []keyspace.Query{registry.Nodes.At(f.Node).To(&v.node), secret.IndexKeys.ToEntries(&index)}, options...)
 	if err != nil {
 		return view{}, err
 	}
-	v := view{revision: reply.Header.Revision, index: map[string]secret.Index{}}
-	for _, kv := range reply.Responses[0].GetResponseRange().Kvs {
-		if err := json.Unmarshal(kv.Value, &v.node); err != nil {
-			return view{}, fmt.Errorf("cannot decode %s: %w", kv.Key, err)
-		}
-	}
-	for _, kv := range reply.Responses[1].GetResponseRange().Kvs {
-		name := strings.TrimPrefix(string(kv.Key), layout.SecretIndex)
-		var index secret.Index
-		err := json.Unmarshal(kv.Value, &index)
-		if err != nil || index.Version == "" || secret.CheckName(name) != nil {
-			f.Log.WithField("key", string(kv.Key)).Warn("skipped an invalid entry in the index of the secrets")
+	v.revision = revision
+	for _, e := range index {
+		if e.Value.Version == "" || secret.CheckName(e.Name) != nil {
+			f.Log.WithField("key", layout.SecretIndex+e.Name).Warn("skipped an invalid entry in the index of the secrets")
 			continue
 		}
-		v.index[name] = index
+		v.index[e.Name] = e.Value
 	}
 	return v, nil
 }

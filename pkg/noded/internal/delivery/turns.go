@@ -8,14 +8,14 @@ import (
 	clientv3 "go.etcd.io/etcd/client/v3"
 
 	"github.com/corebox-os/corebox/pkg/app/node/workload"
+	"github.com/corebox-os/corebox/pkg/cluster/keyspace"
 	"github.com/corebox-os/corebox/pkg/cluster/secret"
 	"github.com/corebox-os/corebox/pkg/model/layout"
 )
 
-// turnsPrefix + NAME has the name of the node that is restarting the users of a secret, under its
-// lease. A node keeps the key while they are unhealthy, so a bad value stops at the first node.
-// It lies below layout.Updates because replicas of every release let nodes write there.
-const turnsPrefix = layout.Updates + "secrets/"
+// turnKeys has the node that is restarting the users of a secret. A node keeps the key while they are unhealthy,
+// so a bad value stops at the first node.
+const turnKeys keyspace.Map[string] = layout.SecretTurns
 
 const (
 	// proofTime is for the users to become healthy. After that the node looks again from time to time.
@@ -39,7 +39,7 @@ func (f *Follower) takeTurn(ctx context.Context, name string) (bool, error) {
 	if err != nil {
 		return false, err
 	}
-	key := turnsPrefix + name
+	key := layout.SecretTurns + name
 	take := clientv3.OpPut(key, f.Node, clientv3.WithLease(lease))
 	ours := []clientv3.Cmp{clientv3.Compare(clientv3.Value(key), "=", f.Node), clientv3.Compare(clientv3.LeaseValue(key), "!=", lease)}
 	reply, err := f.Store.Txn(ctx).If(clientv3.Compare(clientv3.CreateRevision(key), "=", 0)).Then(take).
@@ -61,8 +61,8 @@ func (f *Follower) endTurns(ctx context.Context) error {
 			continue
 		}
 		limited, cancel := context.WithTimeout(ctx, readTime)
-		key := turnsPrefix + name
-		_, err := f.Store.Txn(limited).If(clientv3.Compare(clientv3.Value(key), "=", f.Node)).Then(clientv3.OpDelete(key)).Commit()
+		key := turnKeys.At(name)
+		_, err := keyspace.Request(limited, f.Store, []keyspace.Condition{key.Has(f.Node)}, key.Delete())
 		cancel()
 		if err != nil {
 			return fmt.Errorf("cannot let the next node restart what uses %s: %w", name, err)

@@ -12,6 +12,7 @@ import (
 	clientv3 "go.etcd.io/etcd/client/v3"
 
 	"github.com/corebox-os/corebox/pkg/base/cadence"
+	"github.com/corebox-os/corebox/pkg/cluster/keyspace"
 	"github.com/corebox-os/corebox/pkg/model/service"
 )
 
@@ -164,7 +165,7 @@ func (p *Publisher) flush(ctx context.Context) error {
 			return nil
 		}
 		limited, cancel := context.WithTimeout(ctx, writeTimeout)
-		_, err := p.client.Txn(limited).Then(ops...).Commit()
+		err := keyspace.Commit(limited, p.client, nil, ops...)
 		cancel()
 		if err != nil {
 			p.mu.Lock()
@@ -212,9 +213,9 @@ func (p *Publisher) take() (ops []clientv3.Op) {
 			break
 		}
 		if value, wanted := p.wanted[key]; wanted {
-			ops = append(ops, clientv3.OpPut(key, value, clientv3.WithLease(p.lease)))
+			ops = append(ops, keyspace.Key[string](key).PutUnder(p.lease, value))
 		} else {
-			ops = append(ops, clientv3.OpDelete(key))
+			ops = append(ops, keyspace.Key[string](key).Delete())
 		}
 		delete(p.dirty, key)
 	}

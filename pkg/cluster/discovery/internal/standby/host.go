@@ -12,13 +12,12 @@ import (
 	"sync/atomic"
 	"time"
 
-	clientv3 "go.etcd.io/etcd/client/v3"
-
 	"github.com/corebox-os/corebox/pkg/base/cadence"
 	"github.com/corebox-os/corebox/pkg/base/clock"
 	"github.com/corebox-os/corebox/pkg/box/projectdir"
 	"github.com/corebox-os/corebox/pkg/cluster/discovery/internal/fence"
 	"github.com/corebox-os/corebox/pkg/cluster/discovery/internal/lockqueue"
+	"github.com/corebox-os/corebox/pkg/cluster/keyspace"
 	"github.com/corebox-os/corebox/pkg/cluster/registry"
 	"github.com/corebox-os/corebox/pkg/model/layout"
 	"github.com/corebox-os/corebox/pkg/model/lockfile"
@@ -141,7 +140,7 @@ func (h *host) checkAddressesAreFree(ctx context.Context, lock lockfile.Lock) er
 	if len(lock.Addresses) == 0 {
 		return nil
 	}
-	queues, err := lockqueue.Read(ctx, h.c.locks.Store, layout.Locks, clientv3.WithSerializable())
+	queues, err := lockqueue.Read(ctx, h.c.locks.Store, layout.Locks, keyspace.Stale())
 	if err != nil {
 		return err
 	}
@@ -150,7 +149,7 @@ func (h *host) checkAddressesAreFree(ctx context.Context, lock lockfile.Lock) er
 			return fmt.Errorf("the floating address %s is that of the lock %s", address, owner)
 		}
 	}
-	nodes, _, err := registry.List(ctx, h.c.locks.Store, clientv3.WithSerializable())
+	nodes, _, err := registry.List(ctx, h.c.locks.Store, keyspace.Stale())
 	for _, n := range nodes {
 		for _, address := range []netip.Addr{n.Address, n.SecondAddress} {
 			if slices.Contains(lock.Addresses, address) {

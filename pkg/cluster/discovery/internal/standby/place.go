@@ -2,7 +2,6 @@ package standby
 
 import (
 	"context"
-	"encoding/json"
 	"errors"
 	"time"
 
@@ -32,22 +31,18 @@ func (p *queueKey) renew(ctx context.Context, ttl time.Duration, claim lockqueue
 	if err := p.renewLease(ctx, ttl); err != nil {
 		return nil, err
 	}
-	value, err := json.Marshal(claim)
-	if err != nil {
-		return nil, err
-	}
+	key := keyspace.Key[lockqueue.Candidacy](p.key)
 	for {
 		queue, err := lockqueue.Read(ctx, p.store, p.prefix)
 		if err != nil {
 			return nil, err
 		}
 		own, _ := queue.Find(p.key)
-		if own.Lease == p.lease && own.Value == string(value) {
+		if own.Lease == p.lease && own.Value == key.Encode(claim) {
 			return queue, nil
 		}
 		// A key keeps its place when it gets another lease, as after a restart of noded.
-		unchanged := clientv3.Compare(clientv3.ModRevision(p.key), "=", own.Modified)
-		if _, err := p.store.Txn(ctx).If(unchanged).Then(clientv3.OpPut(p.key, string(value), clientv3.WithLease(p.lease))).Commit(); err != nil {
+		if _, err := keyspace.Request(ctx, p.store, []keyspace.Condition{key.Unchanged(own.Modified)}, key.PutUnder(p.lease, claim)); err != nil {
 			return nil, err
 		}
 	}
@@ -70,13 +65,13 @@ func (p *queueKey) renewLease(ctx context.Context, ttl time.Duration) error {
 
 // leave deletes the key.
 func (p *queueKey) leave(ctx context.Context) error {
+	key := keyspace.Key[lockqueue.Candidacy](p.key)
 	for {
-		reply, err := p.store.Get(ctx, p.key)
-		if err != nil || len(reply.Kvs) == 0 {
+		own, err := key.Fetch(ctx, p.store)
+		if err != nil || !own.Exists() {
 			return err
 		}
-		unchanged := clientv3.Compare(clientv3.ModRevision(p.key), "=", reply.Kvs[0].ModRevision)
-		if _, err := p.store.Txn(ctx).If(unchanged).Then(clientv3.OpDelete(p.key)).Commit(); err != nil {
+		if _, err := keyspace.Request(ctx, p.store, []keyspace.Condition{key.Unchanged(own.Revision)}, key.Delete()); err != nil {
 			return err
 		}
 	}
