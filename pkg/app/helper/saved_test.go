@@ -64,7 +64,7 @@ func TestTheClusterSavesItself(t *testing.T) {
 	}
 	var record savedcluster.Record
 	clustertest.Eventually(t, func() error {
-		reply, err := store.Get(t.Context(), savedcluster.Records+"n1")
+		reply, err := store.Get(t.Context(), layout.SavedRecords+"n1")
 		require.NoError(t, err)
 		require.NoError(t, json.Unmarshal(reply.Kvs[0].Value, &record))
 		if !record.Time.Equal(c.Time) {
@@ -75,7 +75,7 @@ func TestTheClusterSavesItself(t *testing.T) {
 	record.Scheduled, record.Checked = began.AddDate(0, 0, -2), time.Time{}
 	value, err := json.Marshal(record)
 	require.NoError(t, err)
-	_, err = store.Put(t.Context(), savedcluster.Records+"n1", string(value))
+	_, err = store.Put(t.Context(), layout.SavedRecords+"n1", string(value))
 	require.NoError(t, err)
 	n.await("3", restic+"--no-lock snapshots --json | grep -o short_id | wc -l")
 	var all []transfer.Snapshot

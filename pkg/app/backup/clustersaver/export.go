@@ -34,23 +34,24 @@ import (
 // This file reads what is saved. Below layout.Reserved it asks only for keys that it names, so a new key stays out.
 
 const (
-	notificationsKey = layout.Notifications + "settings"
-	kubernetesKey    = layout.KubernetesSetup + "spec"
-
 	// Kubernetes keeps its CAs and its token in two secrets. Its group would start a kubelet without them.
 	kubernetesGroup = "kubernetes"
 	kubernetesCA    = "kubernetes-ca"
 	kubernetesJoin  = "kubernetes-join"
 )
 
-// configuration has the keys whose change may change what is saved. The documents and definitions change with keys.Rollouts.
-func configuration() []keyspace.Range {
-	return []keyspace.Range{
-		{Key: layout.Backups}, {Key: layout.Recovery}, {Key: layout.Settings}, {Key: layout.Trust}, {Key: notificationsKey}, {Key: kubernetesKey},
-		keyspace.Prefix(layout.Nodes), keyspace.Prefix(layout.GroupRollouts), keyspace.Prefix(layout.SecretValues), keyspace.Prefix(layout.RevokedKeys),
-		keyspace.Prefix(layout.Places), keyspace.Prefix(layout.Owed), keyspace.Prefix(layout.VolumeKeys),
-		{Key: layout.FollowSettings}, {Key: layout.FollowState}, keyspace.Prefix(layout.Pauses), {Key: layout.UpgradeOrders},
+// configuration has the keys whose change may change what is saved.
+func configuration() (ranges []keyspace.Range) {
+	for _, row := range layout.Table() {
+		switch {
+		case row.Saving == layout.NotSaved, row.Saving == layout.Attached:
+		case row.IsPrefix():
+			ranges = append(ranges, keyspace.Prefix(row.Key))
+		default:
+			ranges = append(ranges, keyspace.Range{Key: row.Key})
+		}
 	}
+	return ranges
 }
 
 // An export reads the store as it was at one revision.
@@ -80,7 +81,7 @@ func (e *export) get(ctx context.Context, key string) (value []byte, err error) 
 }
 
 func (e *export) run(ctx context.Context) error {
-	for _, step := range []func(context.Context) error{e.readSettings, e.readUpgrades, e.readNodes, e.readSecrets, e.readRevokedKeys, e.readVolumeKeys, e.readGroups, e.readEvents, e.readEntries} {
+	for _, step := range []func(context.Context) error{e.readSettings, e.readUpgrades, e.readNodes, e.readSecrets, e.readCopied, e.readGroups, e.readEvents, e.readEntries} {
 		if err := step(ctx); err != nil {
 			return err
 		}
@@ -89,7 +90,7 @@ func (e *export) run(ctx context.Context) error {
 }
 
 func (e *export) readSettings(ctx context.Context) error {
-	read, err := registry.ReadKeys(ctx, e.store, clientv3.WithRev(e.revision))
+	read, err := registry.ReadKeys(ctx, e.store, keyspace.AtRevision(e.revision))
 	if err != nil {
 		return err
 	}
@@ -97,19 +98,19 @@ func (e *export) readSettings(ctx context.Context) error {
 	s.Replicas, s.Reserved, s.TakenOver = nil, nil, time.Time{}
 	e.Settings, _ = json.Marshal(s) // no field can fail
 	e.CAs = read.Trust.CAs
-	notifications, err := e.get(ctx, notificationsKey)
+	notifications, err := e.get(ctx, layout.NotificationSettings)
 	if err != nil {
 		return err
 	}
 	if json.Valid(notifications) { // package notify takes anything else for no settings
 		e.Notifications = notifications
 	}
-	followed, err := following.ReadCopy(ctx, e.store, false, clientv3.WithRev(e.revision))
+	followed, err := following.ReadCopy(ctx, e.store, false, keyspace.AtRevision(e.revision))
 	if err != nil {
 		return err
 	}
 	e.Following = followed.Lasting()
-	spec, err := e.get(ctx, kubernetesKey)
+	spec, err := e.get(ctx, layout.KubernetesSpec)
 	e.HasKubernetes = spec != nil
 	return err
 }
@@ -145,30 +146,31 @@ func (e *export) readSecrets(ctx context.Context) error {
 	})
 }
 
-func (e *export) readRevokedKeys(ctx context.Context) error {
-	e.RevokedKeys = map[string]json.RawMessage{}
-	return e.each(ctx, keyspace.Prefix(layout.RevokedKeys), func(key string, value []byte) {
-		if json.Valid(value) { // the nodes skip a damaged record too
-			e.RevokedKeys[strings.TrimPrefix(key, layout.RevokedKeys)] = value
+func (e *export) readCopied(ctx context.Context) error {
+	for _, row := range layout.Table() {
+		if row.Saving != layout.Copied {
+			continue
 		}
-	})
-}
-
-func (e *export) readVolumeKeys(ctx context.Context) error {
-	e.VolumeKeys = map[string]json.RawMessage{}
-	return e.each(ctx, keyspace.Prefix(layout.VolumeKeys), func(key string, value []byte) {
-		if json.Valid(value) {
-			e.VolumeKeys[strings.TrimPrefix(key, layout.VolumeKeys)] = value
-		} else {
-			e.Gaps = append(e.Gaps, fmt.Sprintf("it lacks the key of a volume, because %s is damaged; delete that", key))
+		values, _ := e.CopyOf(row)
+		*values = map[string]json.RawMessage{}
+		err := e.each(ctx, keyspace.Prefix(row.Key), func(key string, value []byte) {
+			if json.Valid(value) {
+				(*values)[strings.TrimPrefix(key, row.Key)] = value
+			} else if row.Key == layout.VolumeKeys { // a damaged revocation is no gap, because the nodes skip it too
+				e.Gaps = append(e.Gaps, fmt.Sprintf("it lacks the key of a volume, because %s is damaged; delete that", key))
+			}
+		})
+		if err != nil {
+			return err
 		}
-	})
+	}
+	return nil
 }
 
 func (e *export) readEvents(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, keyspace.Timeout)
 	defer cancel()
-	all, _, err := events.List(ctx, e.store, clientv3.WithRev(e.revision), clientv3.WithSerializable())
+	all, _, err := events.List(ctx, e.store, keyspace.AtRevision(e.revision), keyspace.Stale())
 	if err != nil || len(all) == 0 {
 		return err
 	}
@@ -178,19 +180,15 @@ func (e *export) readEvents(ctx context.Context) error {
 
 func (e *export) readGroups(ctx context.Context) error {
 	m := records.New()
-	for _, prefix := range []string{layout.Specs, layout.GroupRollouts} {
+	for _, prefix := range []string{layout.Specs, layout.GroupRollouts, layout.Nodes, layout.Places, layout.Owed, layout.Pauses} {
 		err := e.each(ctx, keyspace.Prefix(prefix), func(key string, value []byte) {
 			m.Put(key, value, e.revision, false) // which ignores what it cannot read
-			if !json.Valid(value) {
+			isOfGroup := prefix == layout.Specs || prefix == layout.GroupRollouts
+			if isOfGroup && !json.Valid(value) {
 				e.noteDamaged(strings.TrimPrefix(key, prefix))
 			}
 		})
 		if err != nil {
-			return err
-		}
-	}
-	for _, prefix := range []string{layout.Nodes, layout.Places, layout.Owed, layout.Pauses} {
-		if err := e.each(ctx, keyspace.Prefix(prefix), func(key string, value []byte) { m.Put(key, value, e.revision, false) }); err != nil {
 			return err
 		}
 	}

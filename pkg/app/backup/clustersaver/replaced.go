@@ -4,7 +4,6 @@ package clustersaver
 
 import (
 	"context"
-	"encoding/json"
 	"slices"
 	"time"
 
@@ -13,9 +12,9 @@ import (
 	"github.com/corebox-os/corebox/pkg/app/backup/savedcluster"
 	"github.com/corebox-os/corebox/pkg/app/backup/transfer"
 	"github.com/corebox-os/corebox/pkg/app/runs"
-	"github.com/corebox-os/corebox/pkg/control/keys"
+	"github.com/corebox-os/corebox/pkg/app/store/records"
+	"github.com/corebox-os/corebox/pkg/cluster/keyspace"
 	"github.com/corebox-os/corebox/pkg/model/finding"
-	"github.com/corebox-os/corebox/pkg/model/layout"
 )
 
 // This file notices that another cluster has been restored in the place of this one. It only tells the owner.
@@ -55,12 +54,15 @@ func (v view) noteReplacement(ctx context.Context, store clientv3.KV, all []tran
 	if v.isReplaced() && !isOver || at.IsZero() && v.replaced.revision == 0 {
 		return nil
 	}
-	op := clientv3.OpDelete(layout.Replaced)
-	if !at.IsZero() {
-		value, _ := json.Marshal(at) // a time from a tag encodes, or else the key is empty
-		op = clientv3.OpPut(layout.Replaced, string(value))
+	if at.IsZero() {
+		return v.commit(ctx, store, records.Replaced.Delete())
 	}
-	_, err := keys.Commit(ctx, store, []clientv3.Cmp{keys.Unchanged(layout.Backups, v.Revision)}, op)
+	return v.commit(ctx, store, records.Replaced.Put(at))
+}
+
+// commit writes nothing, and does not fail, if the setting has changed since the view.
+func (v view) commit(ctx context.Context, store clientv3.KV, writes ...keyspace.Write) error {
+	_, err := keyspace.Request(ctx, store, []keyspace.Condition{runs.Setting.Unchanged(v.Revision)}, writes...)
 	return err
 }
 

@@ -8,7 +8,6 @@ import (
 	"cmp"
 	"context"
 	"crypto/sha256"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"runtime"
@@ -24,11 +23,11 @@ import (
 	"github.com/corebox-os/corebox/pkg/app/backup/transfer"
 	"github.com/corebox-os/corebox/pkg/app/runs"
 	"github.com/corebox-os/corebox/pkg/app/store/blobstore"
+	"github.com/corebox-os/corebox/pkg/app/store/records"
 	"github.com/corebox-os/corebox/pkg/base/clock"
 	"github.com/corebox-os/corebox/pkg/cluster/keyspace"
 	"github.com/corebox-os/corebox/pkg/cluster/local"
 	"github.com/corebox-os/corebox/pkg/cluster/mirror"
-	"github.com/corebox-os/corebox/pkg/control/keys"
 	"github.com/corebox-os/corebox/pkg/model/errcode"
 	"github.com/corebox-os/corebox/pkg/model/finding"
 	"github.com/corebox-os/corebox/pkg/model/layout"
@@ -308,15 +307,13 @@ func (s *Saver) record(ctx context.Context, v view, r savedcluster.Record, failu
 		s.Log.WithError(failure).Warn("cannot save the cluster")
 	}
 	v.Records[s.Node] = r
-	value, _ := json.Marshal(r) // no field can fail
-	ops := []clientv3.Op{clientv3.OpPut(savedcluster.Records+s.Node, string(value))}
+	ops := []keyspace.Write{records.SaveRecords.At(s.Node).Put(r)}
 	for node := range v.Records {
 		if _, isMember := v.Nodes[node]; !isMember && node != s.Node {
-			ops = append(ops, clientv3.OpDelete(savedcluster.Records+node))
+			ops = append(ops, records.SaveRecords.At(node).Delete())
 		}
 	}
-	_, err := keys.Commit(ctx, s.Store, []clientv3.Cmp{keys.Unchanged(layout.Backups, v.Revision)}, ops...)
-	return err
+	return v.commit(ctx, s.Store, ops...)
 }
 
 // listOnce lets a replica that was down learn what has been saved meanwhile. Its failure is no problem; the next save has one.

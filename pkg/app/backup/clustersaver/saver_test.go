@@ -142,7 +142,7 @@ func TestNothingThatAdmitsAnybodyIsSaved(t *testing.T) {
 	f.deploy(kubernetesGroup)
 	secret := `{"value": "` + base64.StdEncoding.EncodeToString([]byte(forbidden)) + `"}`
 	for _, key := range []string{
-		layout.Tokens + "id", layout.Escrow + "n1", layout.KubernetesKeys + "secrets/a", layout.Credentials + "id", kubernetesKey,
+		layout.Tokens + "id", layout.Escrow + "n1", layout.KubernetesKeys + "secrets/a", layout.Credentials + "id", layout.KubernetesSpec,
 		layout.SecretValues + kubernetesCA, layout.SecretValues + kubernetesJoin, layout.Secrets + "of-a-later-release", layout.Root + "likewise",
 		"/registry/example.com/custom/a", "/own/history",
 	} {
@@ -156,7 +156,7 @@ func TestNothingThatAdmitsAnybodyIsSaved(t *testing.T) {
 	f.put("/own/history", "now")
 	f.put("zero\xff", "\x00")
 	f.put(layout.SecretValues+"key", `{"name":"key"}`)
-	f.put(notificationsKey, `{"webhook":"https://example.com"}`)
+	f.put(layout.NotificationSettings, `{"webhook":"https://example.com"}`)
 	f.put(layout.RevokedKeys+"ab", `{"revoked":true}`)
 
 	require.Equal(t, transfer.ByOperator, f.after(0))
@@ -295,7 +295,7 @@ func TestASaveNamesWhatItReplacesAndWhatIsPending(t *testing.T) {
 	f := newFixture(t)
 	f.deploy("shop")
 	f.put(layout.Recovery, `{"snapshot": "earlier", "replaces": [{"id": "lost"}], "pending": ["blog", "shop"]}`)
-	f.put(savedcluster.Records+"removed", `{"cluster": "before-a-restore"}`)
+	f.put(layout.SavedRecords+"removed", `{"cluster": "before-a-restore"}`)
 	f.after(0)
 	f.after(24 * time.Hour)
 	require.Len(t, f.saves, 2)

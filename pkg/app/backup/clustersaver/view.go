@@ -5,7 +5,6 @@ package clustersaver
 import (
 	"cmp"
 	"context"
-	"encoding/json"
 	"fmt"
 	"slices"
 	"time"
@@ -16,6 +15,8 @@ import (
 	"github.com/corebox-os/corebox/pkg/app/runs"
 	"github.com/corebox-os/corebox/pkg/app/store/records"
 	"github.com/corebox-os/corebox/pkg/base/cron"
+	"github.com/corebox-os/corebox/pkg/cluster/keyspace"
+	"github.com/corebox-os/corebox/pkg/cluster/registry"
 	"github.com/corebox-os/corebox/pkg/control/keys"
 	"github.com/corebox-os/corebox/pkg/model/finding"
 	"github.com/corebox-os/corebox/pkg/model/layout"
@@ -42,31 +43,19 @@ type view struct {
 // look asks a quorum, so that a replica that is cut off saves no old state as the newest.
 func look(ctx context.Context, store clientv3.KV) (view, error) {
 	v := view{Cache: records.New()}
-	reply, err := keys.Commit(ctx, store, nil, append(records.SavingReads(), clientv3.OpGet(layout.Replaced), clientv3.OpGet(layout.BackupsAccess))...)
+	// A damaged setting saves nothing, and the applications' backups report it. A damaged replacement counts all the same.
+	c := keyspace.NewCopy(records.Replaced.Into(&v.replaced.at), keyspace.Key[project.ClusterBackup](keys.BackupsAccess).Into(&v.setting))
+	saving, err := records.LoadSaving(ctx, store, c)
 	if err != nil {
 		return v, err
 	}
-	v.Loaded, v.cluster, v.Saving = reply.Header.Revision, fmt.Sprintf("%x", reply.Header.ClusterId), records.SavingIn(reply)
-	for _, kv := range reply.Responses[len(reply.Responses)-1].GetResponseRange().Kvs {
-		_ = json.Unmarshal(kv.Value, &v.setting) // a damaged setting saves nothing, and the applications' backups report it
+	v.Saving, v.cluster, v.replaced.revision = saving, fmt.Sprintf("%x", c.Cluster), c.Revision(layout.Replaced)
+	if v.IsOn() {
+		v.Ranges = []keyspace.Range{registry.Nodes.Range(), registry.Live.Range()}
+		err = v.Load(ctx, store)
 	}
-	for _, kv := range reply.Responses[len(reply.Responses)-2].GetResponseRange().Kvs {
-		v.replaced.revision = kv.ModRevision
-		_ = json.Unmarshal(kv.Value, &v.replaced.at) // it is replaced all the same
-	}
-	if !v.IsOn() {
-		return v, nil
-	}
-	reply, err = keys.Commit(ctx, store, nil, clientv3.OpGet(layout.Nodes, clientv3.WithPrefix()), clientv3.OpGet(layout.Live, clientv3.WithPrefix()))
-	if err != nil {
-		return v, err
-	}
-	for _, response := range reply.Responses {
-		for _, kv := range response.GetResponseRange().Kvs {
-			v.Put(string(kv.Key), kv.Value, kv.ModRevision, false)
-		}
-	}
-	return v, nil
+	v.Loaded = c.Loaded
+	return v, err
 }
 
 // isScheduled reports whether a time of the setting's schedule has come since the last scheduled save.

@@ -4,11 +4,7 @@ import (
 	"time"
 
 	"github.com/corebox-os/corebox/pkg/model/errcode"
-	"github.com/corebox-os/corebox/pkg/model/layout"
 )
-
-// Records + NODE is the Record of a replica. Only operators read it.
-const Records = layout.SavedRecords
 
 // A Record says how a replica has last saved the cluster.
 type Record struct {

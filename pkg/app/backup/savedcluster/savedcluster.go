@@ -20,6 +20,7 @@ import (
 	"github.com/corebox-os/corebox/pkg/box/datarecord"
 	"github.com/corebox-os/corebox/pkg/model/gitsource"
 	"github.com/corebox-os/corebox/pkg/model/labels"
+	"github.com/corebox-os/corebox/pkg/model/layout"
 	"github.com/corebox-os/corebox/pkg/model/project"
 )
 
@@ -89,6 +90,17 @@ type Cluster struct {
 	// Pending names the groups that a recovery had not brought back yet. The snapshot PendingIn has them; see Read.
 	Pending   []string `json:"pending,omitempty"`
 	PendingIn string   `json:"pendingIn,omitempty"`
+}
+
+// CopyOf returns the field for a row of layout.Table that is layout.Copied, and what a message calls its values.
+func (c *Cluster) CopyOf(row layout.Row) (values *map[string]json.RawMessage, what string) {
+	switch row.Key {
+	case layout.RevokedKeys:
+		return &c.RevokedKeys, "the revoked SSH keys"
+	case layout.VolumeKeys:
+		return &c.VolumeKeys, "the keys of encrypted volumes"
+	}
+	panic("a saved cluster has no field for " + row.Key)
 }
 
 // A Node is a member of the cluster.

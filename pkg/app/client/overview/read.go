@@ -30,11 +30,8 @@ func Read(ctx context.Context, store *clientv3.Client) (Cluster, error) {
 }
 
 const (
-	drains       keyspace.Map[registry.DrainOrder]  = layout.Drains
-	lastSeen     keyspace.Map[time.Time]            = layout.LastSeen
-	lastVersions keyspace.Map[registry.LastVersion] = layout.LastVersions
-	issued       keyspace.Map[authority.Credential] = layout.Credentials
-	noAlerts     keyspace.Key[string]               = layout.NoAlerts
+	issued   keyspace.Map[authority.Credential] = layout.Credentials
+	noAlerts keyspace.Key[string]               = layout.NoAlerts
 )
 
 // ReadCopy returns one replica's copy. Unless the caller knows of a quorum, every node's health is Unknown.

@@ -9,8 +9,6 @@ import (
 	"slices"
 	"time"
 
-	clientv3 "go.etcd.io/etcd/client/v3"
-
 	"github.com/corebox-os/corebox/pkg/app/backup/savedcluster"
 	"github.com/corebox-os/corebox/pkg/app/client/plan"
 	"github.com/corebox-os/corebox/pkg/app/client/succession"
@@ -18,10 +16,10 @@ import (
 	"github.com/corebox-os/corebox/pkg/box/datarecord"
 	"github.com/corebox-os/corebox/pkg/cluster/authority"
 	"github.com/corebox-os/corebox/pkg/cluster/events"
+	"github.com/corebox-os/corebox/pkg/cluster/keyspace"
 	"github.com/corebox-os/corebox/pkg/cluster/notifyconf"
 	"github.com/corebox-os/corebox/pkg/cluster/registry"
 	"github.com/corebox-os/corebox/pkg/cluster/secret"
-	"github.com/corebox-os/corebox/pkg/control/keys"
 	"github.com/corebox-os/corebox/pkg/control/rollout"
 	"github.com/corebox-os/corebox/pkg/model/layout"
 	"github.com/corebox-os/corebox/pkg/model/project"
@@ -36,11 +34,11 @@ func (r Runner) Owe(ctx context.Context, loss string, debts datarecord.Groups) e
 		maps.Copy(all, r.groups().Unpaid(name))
 		maps.DeleteFunc(all, func(_ string, debt datarecord.Service) bool { return debt.Loss == loss })
 		maps.Copy(all, debts[name])
-		write := clientv3.OpPut(layout.Owed+name, records.Encode(all))
+		write := records.Owed.At(name).Put(all)
 		if len(all) == 0 {
-			write = clientv3.OpDelete(layout.Owed + name)
+			write = records.Owed.At(name).Delete()
 		}
-		if _, err := keys.Commit(ctx, r.Status.Store, nil, write); err != nil {
+		if err := keyspace.Commit(ctx, r.Status.Store, nil, write); err != nil {
 			return fmt.Errorf("cannot record which data of %s has to be restored: %w", name, err)
 		}
 	}
@@ -49,7 +47,7 @@ func (r Runner) Owe(ctx context.Context, loss string, debts datarecord.Groups) e
 
 // Forgive deletes the debts of an application that the owner has given up.
 func (r Runner) Forgive(ctx context.Context, name string) error {
-	if _, err := keys.Commit(ctx, r.Status.Store, nil, clientv3.OpDelete(layout.Owed+name)); err != nil {
+	if err := records.Owed.At(name).Remove(ctx, r.Status.Store); err != nil {
 		return fmt.Errorf("cannot record that no data of %s has to be restored: %w", name, err)
 	}
 	return nil
@@ -77,11 +75,8 @@ func (r Runner) RestoreBase(ctx context.Context, from savedcluster.Cluster, sett
 			return fmt.Errorf("cannot restore the secret %s: %w", name, err)
 		}
 	}
-	if err := r.restoreRecords(ctx, layout.RevokedKeys, from.RevokedKeys); err != nil { // BEFORE a group lists the key again
-		return fmt.Errorf("cannot restore the revoked SSH keys: %w", err)
-	}
-	if err := r.restoreRecords(ctx, layout.VolumeKeys, from.VolumeKeys); err != nil {
-		return fmt.Errorf("cannot restore the keys of encrypted volumes: %w", err)
+	if err := r.restoreCopied(ctx, from); err != nil { // BEFORE a group lists a revoked SSH key again
+		return err
 	}
 	if err := r.restoreEntries(ctx, from.Entries); err != nil {
 		return fmt.Errorf("cannot restore your entries in the store: %w", err)
@@ -103,12 +98,17 @@ func (r Runner) restoreEvents(ctx context.Context, text json.RawMessage) error {
 	return events.Restore(ctx, r.Status.Store, saved)
 }
 
-// restoreRecords writes those that the store lacks below a prefix.
-func (r Runner) restoreRecords(ctx context.Context, prefix string, byName map[string]json.RawMessage) error {
-	for name, record := range byName {
-		key := prefix + name
-		if _, err := keys.Commit(ctx, r.Status.Store, []clientv3.Cmp{keys.Unchanged(key, 0)}, clientv3.OpPut(key, string(record))); err != nil {
-			return err
+// restoreCopied writes the keys that the store lacks.
+func (r Runner) restoreCopied(ctx context.Context, from savedcluster.Cluster) error {
+	for _, row := range layout.Table() {
+		if row.Saving != layout.Copied {
+			continue
+		}
+		values, what := from.CopyOf(row)
+		for name, value := range *values {
+			if err := keyspace.Key[[]byte](row.Key+name).Create(ctx, r.Status.Store, value); err != nil {
+				return fmt.Errorf("cannot restore %s: %w", what, err)
+			}
 		}
 	}
 	return nil
@@ -119,7 +119,7 @@ func (r Runner) restoreUpgrades(ctx context.Context, saved json.RawMessage) erro
 	if saved == nil {
 		return nil
 	}
-	return r.restoreRecords(ctx, "", map[string]json.RawMessage{layout.UpgradeOrders: saved})
+	return keyspace.Key[[]byte](layout.UpgradeOrders).Create(ctx, r.Status.Store, saved)
 }
 
 func (r Runner) restoreSettings(ctx context.Context, text json.RawMessage) error {
@@ -157,11 +157,11 @@ func (r Runner) restoreEntries(ctx context.Context, entries []savedcluster.Entry
 		return err
 	}
 	for _, batch := range batches {
-		var writes []clientv3.Op
+		var writes []keyspace.Write
 		for _, e := range batch {
-			writes = append(writes, clientv3.OpPut(string(e.Key), string(e.Value)))
+			writes = append(writes, keyspace.Key[[]byte](e.Key).Put(e.Value))
 		}
-		if _, err := keys.Commit(ctx, r.Status.Store, nil, writes...); err != nil {
+		if err := keyspace.Commit(ctx, r.Status.Store, nil, writes...); err != nil {
 			return err
 		}
 	}

@@ -5,6 +5,8 @@ import (
 	"encoding/base64"
 	"encoding/hex"
 	"encoding/json"
+	"maps"
+	"slices"
 	"testing"
 
 	"github.com/stretchr/testify/require"
@@ -16,16 +18,23 @@ import (
 	"github.com/corebox-os/corebox/pkg/app/client/plan"
 	"github.com/corebox-os/corebox/pkg/app/store/records"
 	"github.com/corebox-os/corebox/pkg/cluster/escrow"
+	"github.com/corebox-os/corebox/pkg/cluster/keyspace"
 	"github.com/corebox-os/corebox/pkg/cluster/pki"
 	"github.com/corebox-os/corebox/pkg/cluster/registry"
+	"github.com/corebox-os/corebox/pkg/cluster/secret"
 	"github.com/corebox-os/corebox/pkg/cluster/storetest"
+	"github.com/corebox-os/corebox/pkg/control/following"
 	"github.com/corebox-os/corebox/pkg/control/upgrades"
 	"github.com/corebox-os/corebox/pkg/login/sshconfig/revocation"
+	"github.com/corebox-os/corebox/pkg/model/gitsource"
 	"github.com/corebox-os/corebox/pkg/model/layout"
 	"github.com/corebox-os/corebox/pkg/model/project"
 )
 
-func TestARecoveryKeepsKeysRevoked(t *testing.T) {
+const settings = `{"maxReplicas": 3, "certLifetime": 86400000000000, "replicas": {"n1": "192.0.2.1"}}`
+
+// newCluster has a destination for its backups, so that a recovery does not set one.
+func newCluster(t *testing.T) Runner {
 	store := storetest.Start(t).Client()
 	ca, err := pki.NewCA(nil)
 	require.NoError(t, err)
@@ -33,14 +42,18 @@ func TestARecoveryKeepsKeysRevoked(t *testing.T) {
 	require.NoError(t, err)
 	trust, err := json.Marshal(registry.Trust{Serial: 1, CAs: pki.Encode(pki.Certificates(whole)...)})
 	require.NoError(t, err)
-	const settings = `{"maxReplicas": 3, "certLifetime": 86400000000000, "replicas": {"n1": "192.0.2.1"}}`
 	for key, value := range map[string]string{layout.CAKeys: whole, layout.Trust: string(trust), layout.FormatKey: layout.Format, layout.Settings: settings} {
 		_, err := store.Put(t.Context(), key, value)
 		require.NoError(t, err)
 	}
 	r := Runner{Status: &appstatus.Reader{Store: store}, Reader: &facts.Reader{Catalog: &catalog.Catalog{Cache: records.New()}}}
 	r.groups().Backups = &project.ClusterBackup{}
+	return r
+}
 
+func TestARecoveryKeepsKeysRevoked(t *testing.T) {
+	r := newCluster(t)
+	store := r.Status.Store
 	digest := bytes.Repeat([]byte{1}, 32)
 	name, fingerprint := hex.EncodeToString(digest), "SHA256:"+base64.RawStdEncoding.EncodeToString(digest)
 	record, err := json.Marshal(revocation.Record{Key: fingerprint, IsRevoked: true})
@@ -66,4 +79,41 @@ func TestARecoveryKeepsKeysRevoked(t *testing.T) {
 
 	require.NoError(t, r.StoreRevocations(t.Context(), []revocation.Record{{Key: fingerprint}}))
 	require.False(t, restore().IsRevoked, "a recovery that goes on keeps what the owner has decided since")
+}
+
+func TestARecoveryWritesTheRowsThatAreSaved(t *testing.T) {
+	r, ctx := newCluster(t), t.Context()
+	one, err := json.Marshal(secret.Secret{Spec: secret.Spec{Name: "key", Mode: secret.DefaultMode}, Value: []byte("value")})
+	require.NoError(t, err)
+	from := savedcluster.Cluster{
+		Settings: json.RawMessage(`{"maxReplicas": 5, "certLifetime": 86400000000000}`), Upgrades: json.RawMessage(`{}`),
+		Events: json.RawMessage(`[{"verb": "set"}]`), Secrets: map[string]json.RawMessage{"key": one},
+	}
+	var want []string
+	for _, row := range layout.Table() {
+		if row.Saving == layout.Copied {
+			values, _ := from.CopyOf(row)
+			*values = map[string]json.RawMessage{"name": json.RawMessage(`{}`)}
+		}
+		if row.Saving != layout.NotSaved && row.Saving != layout.Consulted {
+			want = append(want, row.Key)
+		}
+	}
+	before, err := registry.FormatKey.Read(ctx, r.Status.Store)
+	require.NoError(t, err)
+	require.NoError(t, r.RestoreBase(ctx, from, project.ClusterBackup{}, plan.Recovery{}))
+	require.NoError(t, r.RestoreNotifications(ctx, json.RawMessage(`{"delay": 120000000000, "declined": true}`)))
+	require.NoError(t, following.Restore(ctx, r.Status.Store, gitsource.Record{Settings: gitsource.Settings{URL: "https://git.test/a"}}))
+
+	// The catalog writes these, as in a deploy. GroupRollouts follows from Specs.
+	written := map[string]bool{layout.Specs: true, layout.Documents: true, layout.Definitions: true, layout.GroupRollouts: true, layout.Pauses: true, layout.Backups: true}
+	entries, _, err := keyspace.Map[[]byte](layout.Reserved).Fetch(ctx, r.Status.Store)
+	require.NoError(t, err)
+	for _, e := range entries {
+		if e.Revision > before.ReadAt {
+			written[layout.RowOf(layout.Reserved+e.Name).Key] = true
+		}
+	}
+	delete(written, layout.SecretIndex) // which is made anew
+	require.ElementsMatch(t, want, slices.Collect(maps.Keys(written)))
 }

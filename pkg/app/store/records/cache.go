@@ -37,7 +37,7 @@ const (
 	ImageWarnings keyspace.Map[map[string]string]     = layout.ImageWarnings
 	Recovery      keyspace.Key[savedcluster.Recovery] = layout.Recovery
 	Replaced      keyspace.Key[time.Time]             = layout.Replaced
-	SaveRecords   keyspace.Map[savedcluster.Record]   = savedcluster.Records
+	SaveRecords   keyspace.Map[savedcluster.Record]   = layout.SavedRecords
 	NodePlaces    keyspace.Map[datarecord.Groups]     = layout.Places
 	Owed          keyspace.Map[datarecord.Group]      = layout.Owed
 	lockQueues    keyspace.Map[string]                = layout.Locks

@@ -10,6 +10,7 @@ import (
 	clientv3 "go.etcd.io/etcd/client/v3"
 
 	"github.com/corebox-os/corebox/pkg/app/backup/savedcluster"
+	"github.com/corebox-os/corebox/pkg/app/runs"
 	"github.com/corebox-os/corebox/pkg/cluster/keyspace"
 	"github.com/corebox-os/corebox/pkg/model/layout"
 	"github.com/corebox-os/corebox/pkg/model/project"
@@ -26,36 +27,28 @@ type Saving struct {
 	Records  map[string]savedcluster.Record // by node
 }
 
-// SavingReads returns the operations whose reply SavingIn takes.
-func SavingReads() []clientv3.Op {
-	return []clientv3.Op{clientv3.OpGet(layout.Backups), clientv3.OpGet(layout.Recovery), clientv3.OpGet(savedcluster.Records, clientv3.WithPrefix())}
-}
-
-// SavingIn takes a Recovery that it cannot read for a rehearsal, which must write nothing to the destination.
-func SavingIn(reply *clientv3.TxnResponse) Saving {
-	s := Saving{Records: map[string]savedcluster.Record{}}
-	for _, response := range reply.Responses {
-		for _, kv := range response.GetResponseRange().Kvs {
-			key := string(kv.Key)
-			Decode(s.Records, savedcluster.Records, key, kv.Value)
-			if key == layout.Backups && json.Unmarshal(kv.Value, &s.Setting) == nil {
-				s.Revision = kv.ModRevision
-			}
-			if key == layout.Recovery && json.Unmarshal(kv.Value, &s.Recovery) != nil {
-				s.Recovery.IsRehearsal = true
-			}
-		}
-	}
-	return s
-}
-
 // ReadSaving asks a quorum.
 func ReadSaving(ctx context.Context, store clientv3.KV) (Saving, error) {
-	reply, err := keyspace.Request(ctx, store, nil, SavingReads()...)
+	s, err := LoadSaving(ctx, store, keyspace.NewCopy())
 	if err != nil {
-		return Saving{}, fmt.Errorf("cannot read when the cluster was saved: %w", err)
+		return s, fmt.Errorf("cannot read when the cluster was saved: %w", err)
 	}
-	return SavingIn(reply), nil
+	return s, nil
+}
+
+// LoadSaving loads a copy of other keys in the same request. It takes a damaged Recovery for a rehearsal, which must write
+// nothing to the destination.
+func LoadSaving(ctx context.Context, store clientv3.KV, c *keyspace.Copy) (s Saving, err error) {
+	var recovery []byte
+	c.Bind(runs.Setting.Into(&s.Setting), keyspace.Key[[]byte](Recovery).Into(&recovery), SaveRecords.Into(&s.Records))
+	err = c.Load(ctx, store)
+	if s.Setting != nil {
+		s.Revision = c.Revision(layout.Backups)
+	}
+	if c.Revision(layout.Recovery) != 0 && json.Unmarshal(recovery, &s.Recovery) != nil {
+		s.Recovery.IsRehearsal = true
+	}
+	return s, err
 }
 
 // IsOn reports whether the cluster is to be saved.
