@@ -4,11 +4,9 @@ package following
 
 import (
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
 
-	"go.etcd.io/etcd/api/v3/mvccpb"
 	clientv3 "go.etcd.io/etcd/client/v3"
 
 	"github.com/corebox-os/corebox/pkg/cluster/keyspace"
@@ -16,6 +14,13 @@ import (
 	"github.com/corebox-os/corebox/pkg/control/keys"
 	"github.com/corebox-os/corebox/pkg/model/gitsource"
 	"github.com/corebox-os/corebox/pkg/model/layout"
+)
+
+// The keys besides keys.FollowState. Damaged settings count as absent, because half of them could lack the signers.
+const (
+	Settings keyspace.Key[gitsource.Settings] = layout.FollowSettings
+	Details  keyspace.Key[gitsource.Details]  = layout.FollowDetails
+	Leader   keyspace.Key[string]             = layout.FollowLeader
 )
 
 // ErrChanged says that nothing was written, because somebody else has written first.
@@ -27,117 +32,66 @@ type Snapshot struct {
 	Details  gitsource.Details // see ReadDetails
 	Revision int64
 
-	written map[string]int64 // the revision of each key
+	settingsAt int64 // the revision of their last write
+}
+
+func copyInto(r *gitsource.Record) *keyspace.Copy {
+	return keyspace.NewCopy(Settings.Into(&r.Settings), keys.FollowState.Into(&r.State), Leader.Into(&r.Leader))
 }
 
 // Read needs a quorum.
-func Read(ctx context.Context, store clientv3.KV) (Snapshot, error) {
-	reply, err := keys.Commit(ctx, store, nil, clientv3.OpGet(layout.Follow, clientv3.WithPrefix()))
-	if err != nil {
+func Read(ctx context.Context, store clientv3.KV) (s Snapshot, err error) {
+	var recovery keys.RehearsalMark
+	stored := copyInto(&s.Record)
+	stored.Bind(keys.Rehearsal.Into(&recovery))
+	if err := stored.Load(ctx, store); err != nil {
 		return Snapshot{}, fmt.Errorf("cannot read what the cluster follows: %w", err)
 	}
-	s := decode(reply.Responses[0].GetResponseRange().Kvs)
-	s.Revision = reply.Header.Revision
-	if s.Settings.URL == "" {
-		return s, nil
-	}
-	recovery, err := keys.Rehearsal.Read(ctx, store, keyspace.Stale())
-	s.IsRehearsal = recovery.Value.IsRehearsal
-	return s, err
+	s.Revision, s.settingsAt = stored.Loaded, stored.Revision(layout.FollowSettings)
+	s.IsRehearsal = recovery.IsRehearsal && s.Settings.URL != ""
+	return s, nil
 }
 
 // ReadDetails adds those of the snapshot's revision. It fails for every role but operator.
-func (s *Snapshot) ReadDetails(ctx context.Context, store clientv3.KV) error {
-	value, err := keys.Get(ctx, store, layout.FollowDetails, clientv3.WithRev(s.Revision))
-	if err != nil || value == nil {
-		return err
-	}
-	return json.Unmarshal(value, &s.Details)
+func (s *Snapshot) ReadDetails(ctx context.Context, store clientv3.KV) (err error) {
+	s.Details, err = Details.Get(ctx, store, keyspace.AtRevision(s.Revision))
+	return err
 }
 
-// ReadCopy is Read in one request, with options.
-func ReadCopy(ctx context.Context, store clientv3.KV, isRehearsal bool, options ...clientv3.OpOption) (gitsource.Record, error) {
-	reply, err := store.Get(ctx, layout.Follow, append([]clientv3.OpOption{clientv3.WithPrefix()}, options...)...)
+// ReadCopy is Read with options, for a caller that knows whether the cluster is a rehearsal.
+func ReadCopy(ctx context.Context, store clientv3.KV, isRehearsal bool, options ...keyspace.Option) (gitsource.Record, error) {
+	entries, _, err := keyspace.Map[[]byte](layout.Follow).Fetch(ctx, store, options...)
 	if err != nil {
 		return gitsource.Record{}, fmt.Errorf("cannot read what the cluster follows: %w", err)
 	}
-	r := decode(reply.Kvs).Record
-	r.IsRehearsal = isRehearsal
+	r := gitsource.Record{IsRehearsal: isRehearsal}
+	stored := copyInto(&r)
+	for _, e := range entries {
+		stored.Put(layout.Follow+e.Name, e.Value, e.Revision, false)
+	}
 	return r, nil
 }
 
-// decode takes a damaged value for an absent one. Half of the settings could lack the signers.
-func decode(kvs []*mvccpb.KeyValue) Snapshot {
-	s := Snapshot{written: map[string]int64{}}
-	for _, kv := range kvs {
-		s.written[string(kv.Key)] = kv.ModRevision
-		switch string(kv.Key) {
-		case layout.FollowSettings:
-			s.Settings = decoded[gitsource.Settings](kv.Value)
-		case layout.FollowState:
-			s.State = decoded[gitsource.State](kv.Value)
-		case layout.FollowLeader:
-			s.Leader = string(kv.Value)
-		}
+// commit requires that the settings are those of the snapshot.
+func (s Snapshot) commit(ctx context.Context, store clientv3.KV, writes ...keyspace.Write) error {
+	err := keyspace.Commit(ctx, store, []keyspace.Condition{Settings.Unchanged(s.settingsAt)}, writes...)
+	if errors.Is(err, keyspace.ErrConflict) {
+		return ErrChanged
 	}
-	return s
-}
-
-type value interface {
-	gitsource.Settings | gitsource.State | gitsource.Details
-}
-
-func decoded[T value](text []byte) T {
-	var whole, zero T
-	if json.Unmarshal(text, &whole) != nil {
-		return zero
-	}
-	return whole
-}
-
-func put[T value](key string, v T) clientv3.Op {
-	text, _ := json.Marshal(v) // no field can fail
-	return clientv3.OpPut(key, string(text))
-}
-
-// Unchanged returns the conditions that some keys are as the snapshot has them.
-func (s Snapshot) Unchanged(names ...string) (conditions []clientv3.Cmp) {
-	for _, name := range names {
-		conditions = append(conditions, keys.Unchanged(name, s.written[name]))
-	}
-	return conditions
-}
-
-func commit(ctx context.Context, store clientv3.KV, conditions []clientv3.Cmp, ops ...clientv3.Op) error {
-	reply, err := keys.Commit(ctx, store, conditions, ops...)
 	if err != nil {
 		return fmt.Errorf("cannot store what the cluster follows: %w", err)
-	}
-	if !reply.Succeeded {
-		return ErrChanged
 	}
 	return nil
 }
 
 // SetSettings replaces those of the snapshot.
 func (s Snapshot) SetSettings(ctx context.Context, store clientv3.KV, next gitsource.Settings) error {
-	return commit(ctx, store, s.Unchanged(layout.FollowSettings), put(layout.FollowSettings, next))
+	return s.commit(ctx, store, Settings.Put(next))
 }
 
 // End deletes the settings and the state. From then on, no replica stores a revision for a commit.
 func (s Snapshot) End(ctx context.Context, store clientv3.KV) error {
-	deletions := []clientv3.Op{clientv3.OpDelete(layout.FollowSettings), clientv3.OpDelete(layout.FollowState), clientv3.OpDelete(layout.FollowDetails)}
-	return commit(ctx, store, s.Unchanged(layout.FollowSettings), deletions...)
-}
-
-// Fence returns the conditions of all that the snapshot's leader writes.
-func (s Snapshot) Fence() []clientv3.Cmp {
-	return s.Unchanged(layout.FollowSettings, layout.FollowLeader)
-}
-
-// SetState is for the snapshot's leader.
-func (s Snapshot) SetState(ctx context.Context, store clientv3.KV, state gitsource.State, details gitsource.Details) error {
-	return commit(ctx, store, s.Fence(), put(layout.FollowState, state), put(layout.FollowDetails, details))
+	return s.commit(ctx, store, Settings.Delete(), keys.FollowState.Delete(), Details.Delete())
 }
 
 // Restore stores what a lost cluster has followed, unless this one follows something already.
@@ -152,7 +106,7 @@ func Restore(ctx context.Context, store clientv3.KV, saved gitsource.Record) err
 	for name := range saved.State.Attempt.Variables { // a restored secret has a new version, which must not begin another attempt
 		saved.State.Attempt.Variables[name] = secrets[name]
 	}
-	err = commit(ctx, store, Snapshot{}.Unchanged(layout.FollowSettings), put(layout.FollowSettings, saved.Settings), put(layout.FollowState, saved.State))
+	err = Snapshot{}.commit(ctx, store, Settings.Put(saved.Settings), keys.FollowState.Put(saved.State))
 	if errors.Is(err, ErrChanged) {
 		return nil
 	}
@@ -164,15 +118,14 @@ func Credential(ctx context.Context, store clientv3.KV, settings gitsource.Setti
 	if settings.Secret == "" {
 		return nil, nil
 	}
-	text, err := keys.Get(ctx, store, layout.SecretValues+settings.Secret)
+	e, err := keyspace.Map[secret.Secret](layout.SecretValues).At(settings.Secret).Read(ctx, store)
 	if err != nil {
 		return nil, fmt.Errorf("cannot read the repository's secret: %w", err)
 	}
-	var s secret.Secret
-	if json.Unmarshal(text, &s) != nil {
+	if !e.Exists() || e.IsDamaged {
 		return nil, ErrNoSecret
 	}
-	return s.Value, nil
+	return e.Value.Value, nil
 }
 
 // ErrNoSecret does not repeat the name, because somebody may have typed the token in its place.

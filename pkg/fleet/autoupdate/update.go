@@ -8,6 +8,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/corebox-os/corebox/pkg/app/client/appstatus"
 	"github.com/corebox-os/corebox/pkg/app/client/catalog"
 	"github.com/corebox-os/corebox/pkg/app/client/facts"
 	"github.com/corebox-os/corebox/pkg/app/client/plan"
@@ -18,7 +19,7 @@ import (
 
 // This file carries one update out, with the plan, the backup and the revision of a deploy.
 
-// backupPatience bounds the backup before an update, for which the checks of all other groups wait.
+// backupPatience bounds the backup before an update.
 const backupPatience = time.Hour
 
 var (
@@ -58,7 +59,7 @@ func (c tags) take(ctx context.Context, u update) error {
 		return errTooEarly
 	}
 	if err := saveFirst(ctx, r, change, p); err != nil { // its public report cannot have the cause, which may quote the project
-		c.log.WithField("group", u.group).WithError(err).Warn("cannot back up before an automatic update")
+		c.replica.Log.WithField("group", u.group).WithError(err).Warn("cannot back up before an automatic update")
 		return errUnsaved
 	}
 	if err := c.Reload(ctx, change.Project.Draft); err != nil {
@@ -72,8 +73,9 @@ func (c tags) take(ctx context.Context, u update) error {
 
 // runner returns one that logs its progress.
 func (c tags) runner(group string) run.Runner {
-	log := c.log.WithField("group", group)
-	r := run.New(c.status, catalog.Writer{Store: c.store}, func(line string) { log.Info(line) }, func(line string) { log.Warn(line) })
+	log := c.replica.Log.WithField("group", group)
+	status := &appstatus.Reader{Store: c.store, Access: c.replica.Access, Nodes: c.replica.Nodes}
+	r := run.New(status, catalog.Writer{Store: c.store}, func(line string) { log.Info(line) }, func(line string) { log.Warn(line) })
 	r.Reader.Catalog, r.Author = c.Catalog, project.AutoUpdateAuthor
 	return r
 }

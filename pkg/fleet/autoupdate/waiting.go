@@ -31,8 +31,10 @@ type look struct {
 	content  string // that the registry has then given; empty if the tag had not moved
 }
 
-// A watchedTag is a key of the looks.
-type watchedTag struct{ group, tag string }
+// isDue takes the service that has the tag, and all services of its group.
+func (l look) isDue(group string, s project.Service, services []project.Service, now time.Time) bool {
+	return now.Sub(l.asked) >= watchInterval && followsTag(s) && plan.HasTagOnData(group, services, s.Tag())
+}
 
 // next returns the look after a lookup, and for how much longer the tag is now known to have had its content.
 func (l look) next(found project.Lookup, now time.Time) (_ look, gained time.Duration) {
@@ -81,25 +83,23 @@ func mayBegin(s project.Service, t catalog.TagCheck, found project.Lookup, now t
 func (c tags) watchTags(ctx context.Context, group string, services []project.Service, checks map[string]catalog.TagCheck, now time.Time) bool {
 	before := maps.Clone(checks)
 	for _, s := range services {
-		isDue := now.Sub(c.looks[watchedTag{group, s.Tag()}].asked) >= watchInterval
-		if !isDue || !followsTag(s) || !plan.HasTagOnData(group, services, s.Tag()) {
+		if !c.looks[s.Tag()].isDue(group, s, services, now) {
 			continue
 		}
-		lookups, err := c.LookUp(ctx, group, []project.Service{s}, project.LoadRequest{LookUpWithin: time.Minute, OnlyDigests: true, Cache: c.cache})
-		found := lookups[s.Tag()]
+		found, err := c.lookUp(ctx, group, []project.Service{s}, true)
 		if err != nil { // the next check reports it
 			found.Failure = err.Error()
 		}
-		c.noteLookup(group, followersOf(services, s.Tag()), checks, found, now)
+		c.noteLookup(followersOf(services, s.Tag()), checks, found, now)
 	}
 	return !maps.EqualFunc(before, checks, func(a, b catalog.TagCheck) bool { return a.Candidate == b.Candidate && a.Age == b.Age })
 }
 
 // noteLookup takes all followers of one tag.
-func (c tags) noteLookup(group string, followers []project.Service, checks map[string]catalog.TagCheck, found project.Lookup, now time.Time) {
-	key := watchedTag{group, followers[0].Tag()}
-	next, gained := c.looks[key].next(found, now)
-	c.looks[key] = next
+func (c tags) noteLookup(followers []project.Service, checks map[string]catalog.TagCheck, found project.Lookup, now time.Time) {
+	tag := followers[0].Tag()
+	next, gained := c.looks[tag].next(found, now)
+	c.looks[tag] = next
 	for _, s := range followers {
 		checks[s.Name] = aged(checks[s.Name], found, gained)
 	}

@@ -64,6 +64,6 @@ func TestACommitIsAppliedOnlyIfNoGroupWaitsForAnOperator(t *testing.T) {
 		apps.RolledOut: gitsource.Applied, apps.Waiting: gitsource.Applied, apps.Paused: gitsource.Delayed, apps.Skipped: gitsource.Delayed,
 	} {
 		result := apps.ApplyResult{Groups: []apps.GroupResult{{Name: "a", Outcome: apps.RolledOut}, {Name: "web", Outcome: outcome}}}
-		require.Equal(t, want, paths{}.verdictOfRun(result, nil).outcome, outcome)
+		require.Equal(t, want, paths{}.verdictOfRun(result, nil).Outcome, outcome)
 	}
 }

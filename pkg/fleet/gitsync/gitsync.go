@@ -1,94 +1,89 @@
 //go:build !client
 
-// Package gitsync makes the cluster follow a Git repository. It runs in noded on each replica, where package agent starts it.
-// One replica holds a lease, polls the branch, and gives each new commit to the same code as `nodectl apply`.
+// Package gitsync makes the cluster follow a Git repository. It is a controller in noded, with an election of its own.
+// The leader polls the branch, and gives each new commit to the same code as `nodectl apply`.
 //
 // All progress is in the store, as a gitsource.State, so that another replica takes a commit up where this one has left it. Each write,
-// also of a revision, holds only while the lease and the settings are unchanged. See docs/adr/0253-following-a-repository.md.
+// also of a revision, holds only while the leader and the settings are unchanged. See docs/adr/0253-following-a-repository.md.
+//
+// With the three functions of a Replica replaced, it needs no process, file or network. The tests in leader_test.go run it so.
 package gitsync
 
 import (
 	"context"
-	"errors"
 	"os"
-	"sync"
-	"time"
+	"slices"
 
 	"github.com/sirupsen/logrus"
 	clientv3 "go.etcd.io/etcd/client/v3"
 
-	"github.com/corebox-os/corebox/pkg/app/store/records"
-	"github.com/corebox-os/corebox/pkg/base/clock"
+	"github.com/corebox-os/corebox/pkg/app/client/apps"
+	"github.com/corebox-os/corebox/pkg/app/client/nodeapi"
+	"github.com/corebox-os/corebox/pkg/cluster/keyspace"
 	"github.com/corebox-os/corebox/pkg/cluster/local"
-	"github.com/corebox-os/corebox/pkg/cluster/mirror"
 	"github.com/corebox-os/corebox/pkg/control/following"
+	"github.com/corebox-os/corebox/pkg/control/runner"
+	"github.com/corebox-os/corebox/pkg/git/remote"
 	"github.com/corebox-os/corebox/pkg/model/layout"
 )
 
-// A Replica is what Run needs of the node that it runs on.
+// A Replica is what the controller needs of the node that it runs on.
 type Replica struct {
-	Name string
-	// Store and Access have the role operator.
-	Store    *clientv3.Client
-	Access   local.Access
-	Applets  []string // of a node's image
-	Dir      string   // for the files of a commit, while it is applied
-	LeaseTTL time.Duration
-	Log      *logrus.Entry
+	Access  local.Access // with the role operator
+	Applets []string     // of a node's image
+	Dir     string       // for the files of a commit, while it is applied
+	Log     *logrus.Entry
+
+	// Head, if set, replaces the request for the ID of the branch's newest commit.
+	Head func(remote.Repository, context.Context) (string, error)
+	// Apply, if set, replaces fetching a commit and applying it. It calls Try.Start before it stores a revision,
+	// and returns an error only if the store has failed.
+	Apply func(context.Context, *clientv3.Client, *Try) (Verdict, error)
+	// Drift, if set, replaces asking the nodes. It returns the sorted nodes that differ from their configs, by group.
+	Drift func(ctx context.Context, store *clientv3.Client, groups []string) (map[string][]string, error)
 }
 
-// Run runs until ctx ends. While the cluster follows nothing, or another replica leads, it only holds a watch.
-func Run(ctx context.Context, r Replica) {
-	_ = os.RemoveAll(r.Dir) // a crash may have left it, and each attempt removes it too
-	failed := func(err error) { r.Log.WithError(err).Debug("not following the repository") }
-	clock.Retry(ctx, func() error { return r.standBy(ctx) }, failed)
+// Election removes what a crash may have left in the replica's directory. The election is not the coordinator's, because
+// that may run a release which cannot follow.
+func Election(r Replica) runner.Election {
+	_ = os.RemoveAll(r.Dir) // each try removes it too
+	if r.Head == nil {
+		r.Head = remote.Repository.Head
+	}
+	if r.Apply == nil {
+		r.Apply = r.fetchAndApply
+	}
+	if r.Drift == nil {
+		r.Drift = r.askForDrift
+	}
+	begin := func() (*keyspace.Copy, runner.Decide) {
+		l := newLeader(r)
+		return l.copy, l.decide
+	}
+	return runner.Election{Leader: following.Leader, Needs: layout.FollowSettings, Controllers: []runner.Controller{{Name: "gitsync", Begin: begin}}}
 }
 
-// standBy does not go by the coordinator of rollouts, which may be of a release that cannot follow.
-func (r Replica) standBy(ctx context.Context) error {
-	s, err := following.Read(ctx, r.Store)
+func (r Replica) client(store *clientv3.Client) *apps.Client {
+	return &apps.Client{
+		Store: store, Access: r.Access, Nodes: nodeapi.HTTP{Access: r.Access}, Applets: r.Applets, Words: apps.Words{OfNodectl: true},
+		Say:      func(line string) { r.Log.Info(line) },
+		Warn:     func(line string) { r.Log.Warn(line) },
+		Shown:    func(string) {},
+		Table:    func(*apps.Change) error { return nil },
+		Progress: func(int64, int64) {},
+	}
+}
+
+func (r Replica) askForDrift(ctx context.Context, store *clientv3.Client, groups []string) (map[string][]string, error) {
+	client := r.client(store)
+	defer client.Close()
+	report, err := client.Drift(ctx, groups...)
 	if err != nil {
-		return err
+		return nil, err
 	}
-	if !s.IsActive() {
-		return r.awaitChange(ctx, s)
+	drift := map[string][]string{}
+	for _, d := range report.Drift {
+		drift[d.Group] = slices.Compact(slices.Sorted(slices.Values(append(drift[d.Group], d.Node))))
 	}
-	return records.Lead(ctx, r.Store, layout.FollowLeader, r.Name, r.LeaseTTL, func(int64) error { return r.lead(ctx) })
-}
-
-func (r Replica) awaitChange(ctx context.Context, s following.Snapshot) error {
-	return mirror.Await(ctx, r.Store, s.Revision, layout.FollowSettings, layout.FollowLeader, layout.Recovery)
-}
-
-// lead returns when the lease or the following has ended.
-func (r Replica) lead(ctx context.Context) error {
-	for {
-		s, err := following.Read(ctx, r.Store)
-		if err != nil || !s.IsActive() || s.Leader != r.Name {
-			return err
-		}
-		if err := s.ReadDetails(ctx, r.Store); err != nil {
-			return err
-		}
-		if err := r.leadUntilChange(ctx, s); !errors.Is(err, following.ErrChanged) {
-			return err
-		}
-	}
-}
-
-// leadUntilChange always returns an error, and only when all its work has ended.
-func (r Replica) leadUntilChange(ctx context.Context, s following.Snapshot) error {
-	ctx, cancel := context.WithCancelCause(ctx)
-	var watcher sync.WaitGroup
-	defer watcher.Wait()
-	watcher.Go(func() {
-		err := r.awaitChange(ctx, s)
-		if err == nil {
-			err = following.ErrChanged
-		}
-		cancel(err)
-	})
-	l := &leader{Replica: r, progress: &progress{store: r.Store, snapshot: s}, settings: s.Settings}
-	cancel(l.run(ctx))
-	return context.Cause(ctx)
+	return drift, nil
 }

@@ -8,168 +8,208 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"strings"
 	"time"
 
-	"github.com/corebox-os/corebox/pkg/app/store/records"
+	clientv3 "go.etcd.io/etcd/client/v3"
+
+	"github.com/corebox-os/corebox/pkg/cluster/keyspace"
 	"github.com/corebox-os/corebox/pkg/control/following"
+	"github.com/corebox-os/corebox/pkg/control/keys"
+	"github.com/corebox-os/corebox/pkg/control/rollout"
+	"github.com/corebox-os/corebox/pkg/control/runner"
 	"github.com/corebox-os/corebox/pkg/git/remote"
 	"github.com/corebox-os/corebox/pkg/model/gitsource"
+	"github.com/corebox-os/corebox/pkg/model/layout"
 )
 
 // pollsPerDriftCheck keeps the check rare, because each node compares its files for it.
 const pollsPerDriftCheck = 15
 
-// A leader polls with one version of the settings. It keeps polling during an attempt, so that a correction need not wait for a soak.
+// The names of the jobs.
+const (
+	pollJob  = "poll"
+	tryJob   = "try"
+	driftJob = "drift"
+)
+
+// A leader is the controller. It keeps polling during a try, so that a correction need not wait for a soak.
 type leader struct {
 	Replica
+	copy     *keyspace.Copy
 	settings gitsource.Settings
-	progress *progress
+	stored   progress
+	recovery keys.RehearsalMark
+	groups   map[string]rollout.Group // each with only the number of its latest revision
+	memory
+}
 
-	polls   int
-	running *job // or nil
+// A memory belongs to one version of the settings.
+type memory struct {
+	settingsAt int64 // their revision
+	nextPoll   time.Time
+	polls      int
 	// tries counts those of the present attempt. The next is at the poll retryAt, or when the secrets differ from triedWith.
 	tries, retryAt int
 	triedWith      map[string]string
+
+	// The outcomes of jobs, until the store has them.
+	polled  *poll
+	ended   *ending
+	drifted *map[string][]string
 }
 
-type job struct {
-	cancel context.CancelFunc
-	done   chan error
+// A poll has found the branch's newest commit, unless it has a failure.
+type poll struct {
+	head, failure string
+	repository    remote.Repository
+	secrets       map[string]string // their versions
 }
 
-// run returns when ctx ends or the store fails.
-func (l *leader) run(ctx context.Context) error {
-	defer l.stop()
-	ticker := time.NewTicker(l.settings.Interval)
-	defer ticker.Stop()
-	for {
-		if err := l.poll(ctx); err != nil {
-			return err
+func newLeader(r Replica) *leader {
+	l := &leader{Replica: r}
+	onlyNumber := func(g rollout.Group) rollout.Group {
+		return rollout.Group{Revisions: []rollout.Revision{{Number: g.Latest().Number}}}
+	}
+	l.copy = l.stored.copy()
+	l.copy.Bind(following.Settings.Into(&l.settings), keys.Rehearsal.Into(&l.recovery), keys.Specs.IntoAs(&l.groups, onlyNumber))
+	return l
+}
+
+// decide starts no process and writes nothing while the branch stays the same.
+func (l *leader) decide(m runner.Moment) runner.Steps {
+	isActive := gitsource.Record{Settings: l.settings, IsRehearsal: l.recovery.IsRehearsal}.IsActive()
+	if settingsAt := l.copy.Revision(layout.FollowSettings); settingsAt != l.settingsAt || !isActive {
+		if len(m.Running) > 0 { // a revision that is stored is left to its rollout
+			return runner.Steps{Stop: slices.Collect(maps.Keys(m.Running))}
 		}
-		if err := l.wait(ctx, ticker.C); err != nil {
-			return err
+		l.memory = memory{settingsAt: settingsAt}
+	}
+	if !isActive {
+		return runner.Steps{}
+	}
+	if steps := l.recordOutcomes(m.Now); len(steps.Writes) > 0 {
+		return steps
+	}
+	l.ended, l.drifted = nil, nil
+	steps := l.advance(m)
+	switch {
+	case m.Running[pollJob]:
+	case m.Now.Before(l.nextPoll):
+		steps.WakeIn(l.nextPoll.Sub(m.Now))
+	default:
+		steps.Jobs = append(steps.Jobs, l.poll(m.Now))
+	}
+	return steps
+}
+
+func (l *leader) recordOutcomes(now time.Time) runner.Steps {
+	if l.ended == nil && l.drifted == nil {
+		return runner.Steps{}
+	}
+	next := l.stored
+	if l.drifted != nil {
+		next.Drift = *l.drifted
+	}
+	if l.ended != nil {
+		next = next.endedBy(*l.ended, now)
+	}
+	return l.save(next, func() { l.ended, l.drifted = nil, nil })
+}
+
+// save returns the steps that store some progress if it is new, and then call done.
+func (l *leader) save(next progress, done func()) runner.Steps {
+	steps := runner.Steps{Stored: done}
+	if writes := l.stored.writesFor(next); len(writes) > 0 {
+		unchanged := []keyspace.Condition{l.copy.Unchanged(layout.FollowSettings)}
+		steps.Writes = []runner.Txn{{If: unchanged, Then: writes, Event: eventOf(l.stored.Attempt, next.Attempt)}}
+	}
+	return steps
+}
+
+// advance begins, resumes or retries the attempt for the commit that a poll has found.
+func (l *leader) advance(m runner.Moment) runner.Steps {
+	if l.polled == nil {
+		return runner.Steps{}
+	}
+	p, next := *l.polled, l.stored
+	next.Unreadable, next.Polled = p.failure, l.settings.Version
+	forget := func() { l.polled = nil }
+	if p.failure != "" {
+		return l.save(next, forget)
+	}
+	isNew := needsNewAttempt(next.State, gitsource.Cause{Head: p.head, Request: l.settings.Request}, p.secrets)
+	isDue := l.polls >= l.retryAt || !maps.Equal(p.secrets, l.triedWith)
+	isRetry := isDue && !next.Attempt.Outcome.IsFinal()
+	tries := l.tries + 1
+	switch {
+	case isNew && m.Running[tryJob]:
+		return runner.Steps{Stop: []string{tryJob}}
+	case m.Running[tryJob]:
+		return l.save(next, forget)
+	case isNew:
+		next, tries = next.begun(l.settings, p.head, l.groups, m.Now), 1
+	case !isRetry:
+		steps := l.save(next, forget)
+		if l.polls%pollsPerDriftCheck == 0 {
+			steps.Jobs = []runner.Job{l.checkDrift()}
 		}
+		return steps
 	}
+	steps := l.save(next, func() { l.polled, l.tries, l.triedWith = nil, tries, p.secrets })
+	steps.Stop, steps.Jobs = []string{driftJob}, []runner.Job{l.try(next.State, p)}
+	return steps
 }
 
-func (l *leader) wait(ctx context.Context, tick <-chan time.Time) error {
-	for {
-		var done chan error
-		if l.running != nil {
-			done = l.running.done
+// job adds the fence on the settings. A job that was stopped has no outcome.
+func (l *leader) job(name string, run func(context.Context, *clientv3.Client) (runner.Outcome, error)) runner.Job {
+	settingsAt := l.settingsAt
+	return runner.Job{Name: name, Run: func(ctx context.Context, store *clientv3.Client) (runner.Outcome, error) {
+		outcome, err := run(following.Settings.Fence(ctx, settingsAt), store)
+		if err != nil || ctx.Err() != nil {
+			return nil, err
 		}
-		select {
-		case <-ctx.Done():
-			return ctx.Err()
-		case <-tick:
-			return nil
-		case err := <-done:
-			l.running.cancel()
-			l.running, l.retryAt = nil, l.polls+pollsBeforeRetry(l.tries)
-			if err != nil {
-				return err
-			}
-		}
-	}
+		return outcome, nil
+	}}
 }
 
-// stop leaves a revision that is stored to its rollout.
-func (l *leader) stop() {
-	if l.running != nil {
-		l.running.cancel()
-		err := <-l.running.done
-		l.Log.WithError(err).Debug("stopped applying a commit")
-		l.running = nil
-	}
-}
-
-// poll starts no process and writes nothing while the branch stays the same.
-func (l *leader) poll(ctx context.Context) error {
-	l.polls++
-	credential, err := following.Credential(ctx, l.Store, l.settings)
-	if errors.Is(err, following.ErrNoSecret) { // it existed when the settings were stored, so its name is no mistyped token
-		return l.notePoll(ctx, fmt.Sprintf("the cluster lacks the secret %s; store it with 'nodectl secret set %[1]s --no-nodes'", l.settings.Secret))
-	}
-	if err != nil {
-		return err
-	}
-	repository := remote.Repository{Settings: l.settings, Credential: credential}
-	head, err := repository.Head(ctx)
-	if err != nil {
-		return l.notePoll(ctx, err.Error())
-	}
-	if err := l.advance(ctx, repository, head); err != nil {
-		return err
-	}
-	if err := l.notePoll(ctx, ""); err != nil {
-		return err
-	}
-	if l.running == nil && l.polls%pollsPerDriftCheck == 0 {
-		return l.checkDrift(ctx)
-	}
-	return nil
-}
-
-func (l *leader) notePoll(ctx context.Context, failure string) error {
-	return l.progress.update(ctx, func(s *gitsource.State, _ *gitsource.Details) { s.Unreadable, s.Polled = failure, l.settings.Version })
-}
-
-// advance begins, resumes or retries the attempt for the branch's newest commit.
-func (l *leader) advance(ctx context.Context, repository remote.Repository, head string) error {
-	secrets, err := following.SecretVersions(ctx, l.Store)
-	if err != nil {
-		return err
-	}
-	state := l.progress.state()
-	isNew := needsNewAttempt(state, gitsource.Cause{Head: head, Request: l.settings.Request}, secrets)
-	isDue := l.polls >= l.retryAt || !maps.Equal(secrets, l.triedWith)
-	isRetry := l.running == nil && isDue && !state.Attempt.Outcome.IsFinal()
-	if !isNew && !isRetry {
-		return nil
-	}
-	if isNew {
-		if err := l.begin(ctx, head); err != nil {
-			return err
-		}
-	}
-	l.tries, l.triedWith = l.tries+1, secrets
-	t := &try{Replica: l.Replica, progress: l.progress, repository: repository, secrets: secrets}
-	ctx, cancel := context.WithCancel(ctx)
-	started := &job{cancel: cancel, done: make(chan error, 1)}
-	go func() { started.done <- t.run(ctx) }()
-	l.running = started
-	return nil
-}
-
-func (l *leader) begin(ctx context.Context, head string) error {
-	l.stop()
-	l.tries = 0
-	m, err := records.Load(ctx, l.Store, true)
-	if err != nil {
-		return err
-	}
-	return l.progress.update(ctx, func(s *gitsource.State, d *gitsource.Details) {
-		if s.Source != l.settings.Source() { // another directory deletes none of the groups of the last one
-			s.Source, s.Groups, s.Drift = l.settings.Source(), nil, nil
-		}
-		s.Attempt, *d = newAttempt(s.Attempt, l.settings, head, m.Groups, time.Now().UTC()), gitsource.Details{}
+func (l *leader) poll(now time.Time) runner.Job {
+	settings, nextPoll := l.settings, now.Add(max(l.settings.Interval, gitsource.MinInterval))
+	return l.job(pollJob, func(ctx context.Context, store *clientv3.Client) (runner.Outcome, error) {
+		p, err := l.readHead(ctx, store, settings)
+		return func() { l.polled, l.polls, l.nextPoll = &p, l.polls+1, nextPoll }, err
 	})
 }
 
-func (l *leader) checkDrift(ctx context.Context) error {
-	client := l.client()
-	defer client.Close()
-	report, err := client.Drift(ctx, slices.Collect(maps.Keys(l.progress.state().Groups))...)
+func (r Replica) readHead(ctx context.Context, store *clientv3.Client, settings gitsource.Settings) (p poll, err error) {
+	credential, err := following.Credential(ctx, store, settings)
+	if errors.Is(err, following.ErrNoSecret) { // it existed when the settings were stored, so its name is no mistyped token
+		return poll{failure: fmt.Sprintf("the cluster lacks the secret %s; store it with 'nodectl secret set %[1]s --no-nodes'", settings.Secret)}, nil
+	}
 	if err != nil {
-		return err
+		return p, err
 	}
-	drift := map[string][]string{}
-	for _, d := range report.Drift {
-		drift[d.Group] = slices.Compact(slices.Sorted(slices.Values(append(drift[d.Group], d.Node))))
+	p.repository = remote.Repository{Settings: settings, Credential: credential}
+	p.head, err = r.Head(p.repository, ctx)
+	if err != nil {
+		return poll{failure: strings.ToValidUTF8(err.Error(), "\ufffd")}, nil // as the store returns it
 	}
-	return l.progress.update(ctx, func(s *gitsource.State, _ *gitsource.Details) {
-		if !maps.EqualFunc(s.Drift, drift, slices.Equal) {
-			s.Drift = drift
-		}
+	p.secrets, err = following.SecretVersions(ctx, store)
+	return p, err
+}
+
+func (l *leader) try(s gitsource.State, p poll) runner.Job {
+	t := &Try{Repository: p.repository, Attempt: s.Attempt, Groups: slices.AppendSeq([]string{}, maps.Keys(s.Groups)), Files: map[string]string{}}
+	return l.job(tryJob, func(ctx context.Context, store *clientv3.Client) (runner.Outcome, error) {
+		e, err := l.run(ctx, store, t, p.secrets)
+		return func() { l.ended, l.retryAt = &e, l.polls+pollsBeforeRetry(l.tries) }, err
+	})
+}
+
+func (l *leader) checkDrift() runner.Job {
+	groups := slices.Sorted(maps.Keys(l.stored.Groups))
+	return l.job(driftJob, func(ctx context.Context, store *clientv3.Client) (runner.Outcome, error) {
+		drift, err := l.Drift(ctx, store, groups)
+		return func() { l.drifted = &drift }, err
 	})
 }

@@ -8,7 +8,6 @@ import (
 	"path"
 	"slices"
 	"strings"
-	"time"
 
 	"github.com/corebox-os/corebox/pkg/app/client/apps"
 	"github.com/corebox-os/corebox/pkg/control/rollout"
@@ -22,42 +21,33 @@ import (
 // maxDetails bounds an error, in characters.
 const maxDetails = 4000
 
-// A verdict is how a try has ended. Only details may quote a config.
-type verdict struct {
-	outcome gitsource.Outcome
-	file    string
-	line    int
-	reason  string
-	details gitsource.Details
-}
-
-func (v verdict) record(s *gitsource.State, d *gitsource.Details) {
-	a := &s.Attempt
-	if a.Outcome != v.outcome {
-		a.Time = time.Now().UTC()
-	}
-	a.Outcome, a.File, a.Line, a.Reason = v.outcome, v.file, v.line, v.reason
-	*d = v.details
+// A Verdict is how a try has ended. Only Details may quote a config.
+type Verdict struct {
+	Outcome gitsource.Outcome
+	File    string
+	Line    int
+	Reason  string
+	Details gitsource.Details
 }
 
 // unlessEnded makes a delay a failure, if another try would do harm.
-func (v verdict) unlessEnded(a gitsource.Attempt, state rollout.State) verdict {
+func (v Verdict) unlessEnded(a gitsource.Attempt, state rollout.State) Verdict {
 	group, reason := whyEnded(a, state)
-	if v.outcome != gitsource.Delayed || group == "" {
+	if v.Outcome != gitsource.Delayed || group == "" {
 		return v
 	}
-	v.outcome, v.file, v.reason = gitsource.Failed, a.Files[group], reason
-	if v.details.Error == "" {
-		v.details.Error = fmt.Sprintf("'nodectl group status %s' says more", group)
+	v.Outcome, v.File, v.Reason = gitsource.Failed, a.Files[group], reason
+	if v.Details.Error == "" {
+		v.Details.Error = fmt.Sprintf("'nodectl group status %s' says more", group)
 	}
 	return v
 }
 
-func verdictOfFetch(reply remote.Reply) verdict {
+func verdictOfFetch(reply remote.Reply) Verdict {
 	if reply.IsInvalid {
-		return verdict{outcome: gitsource.Invalid, file: reply.File, reason: reply.Failure}
+		return Verdict{Outcome: gitsource.Invalid, File: reply.File, Reason: reply.Failure}
 	}
-	return verdict{outcome: gitsource.Delayed, reason: "cannot fetch it: " + reply.Failure}
+	return Verdict{Outcome: gitsource.Delayed, Reason: "cannot fetch it: " + reply.Failure}
 }
 
 // paths turns those of the replica into those of the repository.
@@ -82,30 +72,30 @@ func (p paths) details(err error) gitsource.Details {
 	return gitsource.Details{Error: fmt.Sprintf("%.*s", maxDetails, p.shorten(err.Error()))}
 }
 
-func (p paths) verdictOfPlan(err error) verdict {
+func (p paths) verdictOfPlan(err error) Verdict {
 	if consent, is := errors.AsType[*apps.ConsentError](err); is {
 		return p.verdictOfRisks(consent.Missing)
 	}
 	refusal, isRefusal := errors.AsType[*apps.ConfigError](err)
 	if !isRefusal {
-		return verdict{outcome: gitsource.Delayed, reason: "it cannot be planned now", details: p.details(err)}
+		return Verdict{Outcome: gitsource.Delayed, Reason: "it cannot be planned now", Details: p.details(err)}
 	}
-	v := verdict{outcome: gitsource.Invalid, file: p.inDir(refusal.File), line: refusal.Line, details: p.details(err)}
+	v := Verdict{Outcome: gitsource.Invalid, File: p.inDir(refusal.File), Line: refusal.Line, Details: p.details(err)}
 	if inProject, is := errors.AsType[*project.PositionError](err); is {
-		v.file, v.line = p.shorten(inProject.File), inProject.Line
+		v.File, v.Line = p.shorten(inProject.File), inProject.Line
 	}
 	return v
 }
 
-func (p paths) verdictOfRisks(missing []apps.MissingConsent) verdict {
-	v := verdict{outcome: gitsource.NeedsConsent, file: p.inDir(missing[0].File), reason: "an operator has to approve what it does to group " + missing[0].Group}
+func (p paths) verdictOfRisks(missing []apps.MissingConsent) Verdict {
+	v := Verdict{Outcome: gitsource.NeedsConsent, File: p.inDir(missing[0].File), Reason: "an operator has to approve what it does to group " + missing[0].Group}
 	for _, risk := range missing {
-		v.details.Risks = append(v.details.Risks, gitsource.Risk{ID: risk.ID, Text: risk.Group + ": " + strings.TrimPrefix(risk.Text, risk.Group+" ")})
+		v.Details.Risks = append(v.Details.Risks, gitsource.Risk{ID: risk.ID, Text: risk.Group + ": " + strings.TrimPrefix(risk.Text, risk.Group+" ")})
 	}
 	return v
 }
 
-func (p paths) verdictOfRun(result apps.ApplyResult, err error) verdict {
+func (p paths) verdictOfRun(result apps.ApplyResult, err error) Verdict {
 	find := func(outcome apps.Outcome) int {
 		return slices.IndexFunc(result.Groups, func(g apps.GroupResult) bool { return g.Outcome == outcome })
 	}
@@ -113,15 +103,15 @@ func (p paths) verdictOfRun(result apps.ApplyResult, err error) verdict {
 	switch {
 	case err != nil && failed >= 0:
 		g := result.Groups[failed]
-		return verdict{outcome: gitsource.Delayed, file: p.inDir(g.File), reason: "group " + g.Name + " is held up", details: p.details(err)}
+		return Verdict{Outcome: gitsource.Delayed, File: p.inDir(g.File), Reason: "group " + g.Name + " is held up", Details: p.details(err)}
 	case err != nil:
-		return verdict{outcome: gitsource.Delayed, details: p.details(err)}
+		return Verdict{Outcome: gitsource.Delayed, Details: p.details(err)}
 	case paused >= 0:
 		g := result.Groups[paused]
-		return verdict{outcome: gitsource.Delayed, file: p.inDir(g.File), reason: "the rollout of group " + g.Name + " is paused"}
+		return Verdict{Outcome: gitsource.Delayed, File: p.inDir(g.File), Reason: "the rollout of group " + g.Name + " is paused"}
 	case skipped >= 0:
 		g := result.Groups[skipped]
-		return verdict{outcome: gitsource.Delayed, file: p.inDir(g.File), reason: "group " + g.Name + " waits for a rollout that is paused"}
+		return Verdict{Outcome: gitsource.Delayed, File: p.inDir(g.File), Reason: "group " + g.Name + " waits for a rollout that is paused"}
 	}
-	return verdict{outcome: gitsource.Applied}
+	return Verdict{Outcome: gitsource.Applied}
 }

@@ -17,16 +17,16 @@ func TestOnlyTheDetailsQuoteAConfig(t *testing.T) {
 	quoting := errors.New("/cache/repository/fleet/shop/db.yaml: bad value hunter2")
 	details := gitsource.Details{Error: "group shop: fleet/shop/db.yaml: bad value hunter2"}
 	refusal := &apps.ConfigError{Group: "shop", File: "shop", Err: &project.PositionError{File: "/cache/repository/fleet/shop/db.yaml", Line: 3, Err: quoting}}
-	require.Equal(t, verdict{outcome: gitsource.Invalid, file: "fleet/shop/db.yaml", line: 3, details: details}, p.verdictOfPlan(refusal))
+	require.Equal(t, Verdict{Outcome: gitsource.Invalid, File: "fleet/shop/db.yaml", Line: 3, Details: details}, p.verdictOfPlan(refusal))
 
 	failed := apps.ApplyResult{Groups: []apps.GroupResult{{Name: "shop", File: "shop", Outcome: apps.Failed, Err: quoting}}}
-	for _, v := range []verdict{p.verdictOfPlan(quoting), p.verdictOfRun(failed, quoting)} {
-		require.Equal(t, gitsource.Delayed, v.outcome)
-		require.NotContains(t, v.reason, "hunter2")
-		require.Contains(t, v.details.Error, "hunter2")
+	for _, v := range []Verdict{p.verdictOfPlan(quoting), p.verdictOfRun(failed, quoting)} {
+		require.Equal(t, gitsource.Delayed, v.Outcome)
+		require.NotContains(t, v.Reason, "hunter2")
+		require.Contains(t, v.Details.Error, "hunter2")
 	}
 	paused := apps.ApplyResult{Groups: []apps.GroupResult{{Name: "old", Outcome: apps.Skipped}}}
-	require.Equal(t, gitsource.Delayed, p.verdictOfRun(paused, nil).outcome)
+	require.Equal(t, gitsource.Delayed, p.verdictOfRun(paused, nil).Outcome)
 }
 
 func TestANewLeaderNamesTheFileOfAFailure(t *testing.T) {
@@ -36,7 +36,7 @@ func TestANewLeaderNamesTheFileOfAFailure(t *testing.T) {
 		Groups:   map[string]rollout.Group{"web": {Revisions: []rollout.Revision{own}}},
 		Rollouts: map[string]rollout.Rollout{"web": {Target: own, Phase: rollout.Reverted, Failure: new(rollout.Failure)}},
 	}
-	v := verdict{outcome: gitsource.Delayed}.unlessEnded(a, state)
-	require.Equal(t, gitsource.Failed, v.outcome)
-	require.Equal(t, "fleet/web.bu", v.file)
+	v := Verdict{Outcome: gitsource.Delayed}.unlessEnded(a, state)
+	require.Equal(t, gitsource.Failed, v.Outcome)
+	require.Equal(t, "fleet/web.bu", v.File)
 }

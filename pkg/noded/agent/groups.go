@@ -7,11 +7,11 @@ import (
 	clientv3 "go.etcd.io/etcd/client/v3"
 	"google.golang.org/grpc"
 
-	"github.com/corebox-os/corebox/pkg/app/client/appstatus"
 	"github.com/corebox-os/corebox/pkg/app/client/nodeapi"
 	"github.com/corebox-os/corebox/pkg/app/node/follower"
 	"github.com/corebox-os/corebox/pkg/app/replica/blobserver"
 	"github.com/corebox-os/corebox/pkg/cluster/local"
+	"github.com/corebox-os/corebox/pkg/control/runner"
 	"github.com/corebox-os/corebox/pkg/fleet/autoupdate"
 	"github.com/corebox-os/corebox/pkg/fleet/coordinator"
 	"github.com/corebox-os/corebox/pkg/fleet/gitsync"
@@ -57,10 +57,12 @@ func runRollouts(ctx context.Context, env *Env) error {
 	var images sync.WaitGroup
 	defer images.Wait()
 	images.Go(func() { newBlobServer(env, store).KeepImages(ctx) })
-	status := &appstatus.Reader{Store: store, Access: access, Nodes: nodeapi.HTTP{Access: access}}
-	replica := autoupdate.Replica{Name: env.Name, Status: status, Cache: env.Root.Path("/var/cache/corebox"), Log: env.Log}
-	images.Go(func() { autoupdate.Run(ctx, replica) })
-	images.Go(func() { followRepository(ctx, env, store, access) })
+	replica := runner.Runner{Store: store, Node: env.Name, TTL: leaseTTL, Log: env.Log}
+	updates := autoupdate.Controller(autoupdate.Replica{Access: access, Nodes: nodeapi.HTTP{Access: access}, Cache: env.Root.Path("/var/cache/corebox"), Log: env.Log})
+	images.Go(func() { // TEMPORARY: updates belongs among the controllers of the coordinator's election
+		replica.Run(ctx, runner.Election{Leader: "/corebox/auto-update", Controllers: []runner.Controller{updates}})
+	})
+	images.Go(func() { replica.Run(ctx, followRepository(env, access)) })
 	images.Go(func() { saveCluster(ctx, env, store) })
 	images.Go(func() { upgraderOf(env).Run(ctx, store, leaseTTL) })
 	coordinator.Run(ctx, store, env.Name, leaseTTL, env.Log)
@@ -71,12 +73,9 @@ func upgraderOf(env *Env) upgrader.Replica {
 	return upgrader.Replica{Name: env.Name, Root: env.Root, Trust: env.trust, Log: env.Log}
 }
 
-// followRepository stands by to apply the commits of the cluster's repository. The store has the role operator.
-func followRepository(ctx context.Context, env *Env, store *clientv3.Client, access local.Access) {
-	gitsync.Run(ctx, gitsync.Replica{
-		Name: env.Name, Store: store, Access: access, Applets: env.applets, LeaseTTL: leaseTTL,
-		Dir: env.Root.Path("/var/cache/corebox/follow"), Log: env.Log,
-	})
+// followRepository returns the election of the replica that applies the commits of the cluster's repository.
+func followRepository(env *Env, access local.Access) runner.Election {
+	return gitsync.Election(gitsync.Replica{Access: access, Applets: env.applets, Dir: env.Root.Path("/var/cache/corebox/follow"), Log: env.Log})
 }
 
 // newBlobServer returns what gives nodes the services and images of Compose groups. The store has the role operator.

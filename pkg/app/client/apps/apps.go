@@ -26,7 +26,7 @@ import (
 	"github.com/corebox-os/corebox/pkg/control/rollout"
 )
 
-// A Client serves one command, on one cluster. Set all its exported fields but Fence.
+// A Client serves one command, on one cluster. Set all its exported fields.
 type Client struct {
 	Store  *clientv3.Client
 	Access local.Access
@@ -36,7 +36,6 @@ type Client struct {
 	Applets []string // the applets of a node's image, against which configs are checked
 	Author  string
 	Words   Words
-	Fence   []clientv3.Cmp // see catalog.Writer
 
 	// Say and Warn print a line, which may have text from nodes and containers. Several goroutines call them.
 	Say, Warn func(line string)
@@ -75,7 +74,6 @@ func (c *Client) runner() run.Runner {
 		c.steps.Reader.Open = func(ctx context.Context) (*catalog.Catalog, error) { return c.open(ctx) }
 	}
 	r := c.steps
-	r.Writer.Fence = c.Fence
 	r.Author, r.Progress, r.Patience, r.Shown = c.Author, c.Progress, c.patience, c.Shown
 	r.MovedDomains = c.movedDomains
 	return r

@@ -16,6 +16,7 @@ import (
 
 	"github.com/corebox-os/corebox/pkg/app/client/catalog"
 	"github.com/corebox-os/corebox/pkg/app/client/nodeapi"
+	"github.com/corebox-os/corebox/pkg/cluster/keyspace"
 	"github.com/corebox-os/corebox/pkg/cluster/registry"
 	"github.com/corebox-os/corebox/pkg/cluster/secret"
 	"github.com/corebox-os/corebox/pkg/control/following"
@@ -64,14 +65,11 @@ func TestARecoveryKeepsTheCommitsThePausesAndWhatIsFollowed(t *testing.T) {
 func TestAFencedClientStoresNothingOnceFollowingHasChanged(t *testing.T) {
 	c := newCluster(t)
 	c.mustApply(directory{"a.bu": butane("", "/etc/a", "a")}, ApplyRequest{}, "a 1 rolled out")
-	before, err := following.Read(t.Context(), c.store)
+	client, fenced := c.nodectl(), following.Settings.Fence(t.Context(), 0)
+	change, err := client.Propose(fenced, Intent{Verb: Remove, Application: "a", Yes: true})
 	require.NoError(t, err)
-	require.NoError(t, before.SetSettings(t.Context(), c.store, gitsource.Settings{URL: "https://git.test/fleet"}))
-	client := c.nodectl()
-	client.Fence = before.Fence()
-	change, err := client.Propose(t.Context(), Intent{Verb: Remove, Application: "a", Yes: true})
-	require.NoError(t, err)
-	require.Error(t, client.Run(t.Context(), change))
+	require.NoError(t, following.Settings.Set(t.Context(), c.store, gitsource.Settings{URL: "https://git.test/fleet"}))
+	require.ErrorIs(t, client.Run(fenced, change), keyspace.ErrFenced)
 	require.Equal(t, 1, c.history("a").Latest().Number)
 }
 

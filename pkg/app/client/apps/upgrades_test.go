@@ -8,12 +8,12 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/corebox-os/corebox/pkg/app/client/appstatus"
 	"github.com/corebox-os/corebox/pkg/app/client/catalog"
 	"github.com/corebox-os/corebox/pkg/app/client/plan"
 	"github.com/corebox-os/corebox/pkg/cluster/keyspace"
 	"github.com/corebox-os/corebox/pkg/cluster/storetest"
 	"github.com/corebox-os/corebox/pkg/control/keys"
+	"github.com/corebox-os/corebox/pkg/control/runner"
 	"github.com/corebox-os/corebox/pkg/fleet/autoupdate"
 	"github.com/corebox-os/corebox/pkg/model/layout"
 	"github.com/corebox-os/corebox/pkg/testbed/need"
@@ -144,8 +144,11 @@ func TestNoWayBackTakesAnEarlierImageForAMovedTag(t *testing.T) {
 // followTags starts auto-update, which looks at one tag in 20 seconds.
 func (c *cluster) followTags() (warnings func() string) {
 	need.Long(c.t)
-	replica := autoupdate.Replica{Name: "n1", Status: &appstatus.Reader{Store: c.store, Access: c.access, Nodes: c}, Log: storetest.Quiet()}
-	c.running.Go(func() { autoupdate.Run(c.t.Context(), replica) })
+	updates := autoupdate.Controller(autoupdate.Replica{Access: c.access, Nodes: c, Log: storetest.Quiet()})
+	replica := runner.Runner{Store: c.store, Node: "n1", TTL: time.Hour, Log: storetest.Quiet()}
+	c.running.Go(func() {
+		replica.Run(c.t.Context(), runner.Election{Leader: "/test/auto-update", Controllers: []runner.Controller{updates}})
+	})
 	return func() string {
 		text, _ := keyspace.Key[[]byte](layout.ImageWarnings+"shop").Get(c.t.Context(), c.store) // it is asked again
 		return string(text)

@@ -51,7 +51,7 @@ func (w Writer) Set(ctx context.Context, c *Catalog, d Draft, author string, con
 		return rollout.Revision{}, false, err
 	}
 	ops = append(ops, newDefinitions.writes...)
-	conditions = slices.Concat(w.Fence, conditions, newDefinitions.conditions, c.noneChanged())
+	conditions = slices.Concat(conditions, newDefinitions.conditions, c.noneChanged())
 	allDefinitions, err := keys.Definitions(d.Group).ListAfter(records.WithRevision(ctx, d.Revision), w.Store, conditions, ops...)
 	if err != nil {
 		return d.Revision, false, explain("store group "+d.Group, err)

@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"slices"
 
 	clientv3 "go.etcd.io/etcd/client/v3"
 
@@ -17,8 +16,6 @@ type Writer struct {
 	Store clientv3.KV
 	// Access is how built images reach the replicas.
 	Access local.Access
-	// Fence has conditions that each change of a group needs besides its own.
-	Fence []keyspace.Condition
 }
 
 // NewWriter returns the Writer for a client with these credentials. A deployer writes through a replica's gateway.
@@ -27,7 +24,7 @@ func NewWriter(store *clientv3.Client, access local.Access) Writer {
 }
 
 func (w Writer) commit(ctx context.Context, action string, conditions []keyspace.Condition, writes ...keyspace.Write) error {
-	return explain(action, keyspace.Commit(ctx, w.Store, slices.Concat(w.Fence, conditions), writes...))
+	return explain(action, keyspace.Commit(ctx, w.Store, conditions, writes...))
 }
 
 // explain returns ErrStale if a condition has not held. For other errors, action completes "cannot ...".
