@@ -58,6 +58,9 @@ func Command(docker command.Cli) *cobra.Command {
 	add(project.RestartVerb, cobra.NoArgs, withJSON(func(ctx context.Context, r project.Restart) project.Verdict {
 		return node.verdict(r.Group, node.restart(ctx, r))
 	}))
+	add(helpercall.MigrationVerb, cobra.NoArgs, func(ctx context.Context, _ []string) error {
+		return json.NewEncoder(os.Stdout).Encode(node.findMigration(ctx))
+	})
 	add(project.InventoryVerb, cobra.NoArgs, withJSON(node.takeInventory))
 	add("start", cobra.ExactArgs(2), func(ctx context.Context, args []string) error { return node.startStandby(ctx, args[0], args[1]) })
 	add(project.SessionVerb, cobra.MinimumNArgs(1), node.serveSession)

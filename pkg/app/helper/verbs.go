@@ -337,11 +337,32 @@ func (n node) restart(ctx context.Context, r project.Restart) error {
 		return err
 	}
 	defer unlock()
-	request, err := observe.Assigned(e.Local, spec.Repair)
+	return e.Executor(patient).Restart(ctx, asAssigned(e.Local), r)
+}
+
+// asAssigned returns the request of a verb that changes no definition.
+func asAssigned(l projectdir.Local) spec.Request {
+	request, err := observe.Assigned(l, spec.Repair)
 	if err != nil { // the containers say enough
-		request = spec.Request{Purpose: spec.Repair}
+		return spec.Request{Purpose: spec.Repair}
 	}
-	return e.Executor(patient).Restart(ctx, request, r)
+	return request
+}
+
+// findMigration is the other side of helpercall.Migration. It takes no lock, because a trial may have them all.
+func (n node) findMigration(ctx context.Context) (service string) {
+	for _, l := range projectdir.Locals(n.root) {
+		e := n.engine(l.Group)
+		facts, err := e.Observe(ctx, asAssigned(l))
+		if err != nil { // a reboot may be the repair
+			e.Warnf("cannot look for a migration: %v", err)
+			continue
+		}
+		if running := decide.Migrating(facts); len(running) > 0 {
+			return l.Group + "/" + running[0].Service
+		}
+	}
+	return ""
 }
 
 // preview returns the plan of the turn that an outline would lead to. It changes nothing.

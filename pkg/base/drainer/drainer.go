@@ -1,6 +1,7 @@
 // Package drainer is the client of noded's local socket. The programs that interrupt services
 // (boxd, updated and a rollout's turn) use it to take them out of DNS and templates first, and
-// to learn whether they work afterwards. On a node that is in no cluster it does nothing.
+// to learn whether they work afterwards. They also ask it for the node's permit.
+// On a node that is in no cluster it does nothing.
 // See docs/adr/0049-drains.md.
 package drainer
 
@@ -158,7 +159,7 @@ func (c Client) withdraw(ctx context.Context, path string) error {
 	}
 }
 
-func post[T []Result | Scope | Wait | bool](ctx context.Context, c Client, path string, timeout time.Duration) (reply T, err error) {
+func post[T []Result | Scope | Wait | *Refusal | bool | string](ctx context.Context, c Client, path string, timeout time.Duration) (reply T, err error) {
 	ctx, cancel := context.WithTimeout(ctx, timeout+slack)
 	defer cancel()
 	request, err := http.NewRequestWithContext(ctx, http.MethodPost, "http://noded"+path, nil)

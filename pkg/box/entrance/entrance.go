@@ -48,6 +48,19 @@ func Read(l projectdir.Local) State {
 // IsClosed reports whether new clients are refused.
 func IsClosed(l projectdir.Local) bool { return Read(l) != Open }
 
+// UnderWay names the change of an application that a reboot would cut short, or returns "". It reads only files.
+func UnderWay(root string) string {
+	for _, l := range projectdir.Locals(root) {
+		if IsClosed(l) {
+			return "the upgrade of " + l.Group
+		}
+	}
+	if groups := projectdir.GroupsOnTrial(root); len(groups) > 0 {
+		return "the deploy of " + groups[0]
+	}
+	return ""
+}
+
 // Write stores a state that survives a power cut. To open needs no free space.
 func Write(l projectdir.Local, s State) error {
 	if s != Open {

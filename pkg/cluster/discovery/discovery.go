@@ -10,6 +10,7 @@ package discovery
 import (
 	"context"
 	"encoding/json"
+	"net/http"
 	"net/netip"
 	"os"
 	"slices"
@@ -57,6 +58,8 @@ type Config struct {
 	Drained func(registry.Drain)
 	// Offer, if not nil, takes a function that lists the node's own healthy services without the store, and nil at the end.
 	Offer func(list func() []service.Instance)
+	// Permits, if not nil, serves the routes below drainer.PermitPaths.
+	Permits http.Handler
 	// HasData and Belongs respond to the methods of noded.Client that have these names.
 	HasData, Belongs func(ctx context.Context, store clientv3.KV, group, service, node string) (bool, error)
 }

@@ -50,6 +50,9 @@ func listenAsRoot(path string) (net.Listener, error) {
 // serveRequests returns AFTER the last handler has, because a check may declare services.
 func (d *daemon) serveRequests(ctx context.Context, listener net.Listener) {
 	routes := http.NewServeMux()
+	if d.Permits != nil {
+		routes.Handle("POST "+drainer.PermitPaths, d.Permits)
+	}
 	routes.HandleFunc("POST "+drainer.CheckPath, func(w http.ResponseWriter, r *http.Request) {
 		d.scanFiles(ctx)
 		respond(w, d.check(r.Context()), nil)

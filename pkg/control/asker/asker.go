@@ -57,7 +57,7 @@ type caller struct {
 // A refusal also ends an earlier grant, so it needs no Return.
 func (a *Asker) Ask(ctx context.Context, purpose permit.Purpose, isRepair bool) *permit.Refusal {
 	request := permit.Request{ID: rand.Text(), Purpose: purpose, IsRepair: isRepair}
-	refusal := AskLocally(request, a.Node, a.Migration(ctx))
+	refusal := askLocally(request, a.Node, a.Migration(ctx))
 	if refusal == nil {
 		refusal = a.publish(request)
 	}
@@ -67,8 +67,8 @@ func (a *Asker) Ask(ctx context.Context, purpose permit.Purpose, isRepair bool) 
 	return a.conclude(request, refusal)
 }
 
-// AskLocally is the part of Ask that needs no store. migration is as Asker.Migration returns it.
-func AskLocally(request permit.Request, node, migration string) *permit.Refusal {
+// askLocally is the part of Ask that needs no store.
+func askLocally(request permit.Request, node, migration string) *permit.Refusal {
 	if migration == "" {
 		return nil
 	}

@@ -59,7 +59,7 @@ func helper(ctx context.Context, log io.Writer, args ...string) *exec.Cmd {
 	return cmd
 }
 
-func call[T project.Loaded | project.Verdict | []project.OutlineReply | project.InventoryReply](cmd *exec.Cmd, into *T) error {
+func call[T project.Loaded | project.Verdict | []project.OutlineReply | project.InventoryReply | string](cmd *exec.Cmd, into *T) error {
 	output, err := cmd.Output()
 	if err == nil {
 		err = json.Unmarshal(output, into)

@@ -40,3 +40,12 @@ func AwaitRestartable(ctx context.Context, root string, log io.Writer, units ...
 	}
 	return nil
 }
+
+// MigrationVerb is the helper's verb for Migration.
+const MigrationVerb = "migration"
+
+// Migration returns GROUP/SERVICE for a service that is migrating or initialising its data, or "". boxd must be running.
+func Migration(ctx context.Context, root string, log io.Writer) (service string, err error) {
+	err = call(HelperOnNode(ctx, root, log, MigrationVerb), &service)
+	return service, err
+}

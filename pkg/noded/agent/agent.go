@@ -171,6 +171,7 @@ func (a *agent) serve(ctx context.Context, s local.State) error {
 		return err
 	}
 	defer func() { _ = env.link.Close() }() // nothing uses it any more
+	env.asker = newAsker(env)
 	ctx, cancel := context.WithCancel(ctx)
 	var running sync.WaitGroup
 	defer running.Wait()

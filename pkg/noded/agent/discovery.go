@@ -24,7 +24,7 @@ func runDiscovery(ctx context.Context, env *Env) error {
 			return session.Lease, session.Done, err
 		},
 		Joined: node.Joined, ApplySettings: env.applySettings, Offer: env.serving.Set,
-		HasData: records.HasData, Belongs: records.Belongs,
+		HasData: records.HasData, Belongs: records.Belongs, Permits: permitRoutes(env),
 		Drained: func(drain registry.Drain) {
 			env.observe(func(o *registry.Observations) { o.Drain = drain })
 		},

@@ -16,6 +16,7 @@ import (
 	"github.com/corebox-os/corebox/pkg/cluster/local"
 	"github.com/corebox-os/corebox/pkg/cluster/registry"
 	"github.com/corebox-os/corebox/pkg/cluster/uplink"
+	"github.com/corebox-os/corebox/pkg/control/asker"
 	"github.com/corebox-os/corebox/pkg/model/finding"
 )
 
@@ -46,6 +47,7 @@ type Env struct {
 	rereads    chan chan<- error   // see applySettings
 	turnEnds   chan struct{}       // has room for one signal, from runGroups to runWorkloads
 	soakStarts chan struct{}       // likewise, from announceSoak to runHealth
+	asker      *asker.Asker
 	outbox     *events.Outbox
 	visitor    *ingress.Visitor
 	serving    *ingress.OwnServices

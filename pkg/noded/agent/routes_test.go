@@ -118,6 +118,7 @@ var withoutRoles = []string{
 	// For root alone. See TestOnlyRootMayUseTheLocalSocket in discovery.
 	"discovery POST /check", "discovery POST /data", "discovery POST /belongs",
 	"discovery POST /redundant", "discovery POST /settle", "discovery POST /stopping", "discovery POST /divert",
+	"discovery POST /permit/", "agent /permit/ask", "agent /permit/renew", "agent /permit/return", "agent /permit/migration",
 }
 
 var (

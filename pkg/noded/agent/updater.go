@@ -38,6 +38,7 @@ func publicWait(s control.Status) string {
 	}
 	byCause := map[string]string{
 		"lock":     "it waits for the reboot lock",
+		"permit":   "it waits for its permit to reboot; see 'updatectl status' on it",
 		"hook":     "a reboot hook holds it up",
 		"window":   "a job or a backup is still running",
 		"operator": "its automatic updates are off",

@@ -16,6 +16,9 @@ import (
 
 	"github.com/corebox-os/corebox/pkg/base/clock"
 	"github.com/corebox-os/corebox/pkg/base/drainer"
+	"github.com/corebox-os/corebox/pkg/box/entrance"
+	"github.com/corebox-os/corebox/pkg/box/projectdir"
+	"github.com/corebox-os/corebox/pkg/cluster/boxconn"
 	"github.com/corebox-os/corebox/pkg/model/condition"
 	"github.com/corebox-os/corebox/pkg/model/project"
 	"github.com/corebox-os/corebox/pkg/node/helpercall"
@@ -372,6 +375,20 @@ func (n Node) lookAtContainer(ctx context.Context, name string) (seen sighting, 
 		return nil
 	})
 	return seen, err
+}
+
+// Migration names what a reboot would cut short, or returns "". A migration may outlast the trial that has started it.
+func (n Node) Migration(ctx context.Context) string {
+	root := string(n.Root)
+	change := entrance.UnderWay(root)
+	if change != "" || len(projectdir.Locals(root)) == 0 || !boxconn.Runs(n.Root) {
+		return change
+	}
+	service, _ := helpercall.Migration(ctx, root, os.Stderr) // a broken helper must not prevent the update that repairs it
+	if service == "" {
+		return ""
+	}
+	return "the migration of " + service
 }
 
 // Reboot withdraws the services that other nodes have too, calls drained, and reboots.

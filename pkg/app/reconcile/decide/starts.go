@@ -18,11 +18,17 @@ import (
 // ErrNotAssigned is about a service that the node no longer has.
 var ErrNotAssigned = errors.New("the service no longer belongs to this node")
 
+// Migrating returns the containers that neither a restart nor a reboot may cut short.
+func Migrating(f *state.Facts) state.Containers {
+	g := newPlanner(f).migrations
+	g.find()
+	return append(g.running, f.Containers.Where(func(c *state.Container) bool { return g.isPreparing(c, state.Converting) })...)
+}
+
 // Restart plans the restart of all the named containers, or refuses. It also makes a plan if the record cannot be read.
 func Restart(f *state.Facts, r project.Restart) (Plan, error) {
 	p := newPlanner(f)
-	p.migrations.find()
-	p.migrations.running = append(p.migrations.running, p.containers.remaining.Where(func(c *state.Container) bool { return p.migrations.isPreparing(c, state.Converting) })...)
+	p.migrations.running = Migrating(f)
 	if r.Standby != "" {
 		return p.plan(), p.restarts.check(r.Standby)
 	}
