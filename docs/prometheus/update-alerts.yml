@@ -5,7 +5,7 @@ groups:
     rules:
       # Raise the threshold if a whole lock group needs longer than this to reboot.
       - alert: CoreboxRolloutStalled
-        expr: corebox_update_waiting_seconds{reason=~"lock|hook|retry|boot"} > 6 * 3600
+        expr: corebox_update_waiting_seconds{reason=~"lock|permit|hook|retry|boot"} > 6 * 3600
         labels: {severity: warning}
         annotations:
           summary: "An update on {{ $labels.instance }} has waited over 6 hours ({{ $labels.reason }}); see 'updatectl status'"

@@ -23,7 +23,7 @@ func Main(c *cli.Call) error {
 
 func nodeCommands(c *cli.Call) []*ucli.Command {
 	option := func(name, usage string) ucli.Flag { return &ucli.BoolFlag{Name: name, Usage: usage} }
-	force := option("force", "reboot without the reboot lock, hooks, validation or a last check for withdrawal")
+	force := option("force", "reboot without the lock, permit, hooks, validation or a last check for withdrawal")
 	noReboot := option("no-reboot", "leave the reboot to the operator")
 	reset := option("reset", "return to the setting in update.conf")
 	commands := []*ucli.Command{

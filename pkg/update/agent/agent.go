@@ -70,6 +70,7 @@ type agent struct {
 	checks, steps, resumes, unlocks, reports attempt
 
 	countdown  plan.Countdown
+	asks       permitAsks
 	undrained  gate.Baseline // what worked before the pre-reboot hooks
 	blocker    lock.Holder   // the oldest holder when the lock was last refused
 	busySince  time.Time     // see plan.Facts
@@ -165,6 +166,7 @@ func (a *agent) loop(ctx context.Context) error {
 			step = plan.Step{Action: plan.Wait}
 		} else {
 			a.keepSentinel(facts)
+			a.keepPermit(ctx, step)
 		}
 		a.publish(step)
 		if published != nil {

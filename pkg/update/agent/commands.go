@@ -24,6 +24,7 @@ func (a *agent) obey(ctx context.Context, c control.Command) error {
 	if a.rebooting {
 		return errors.New("cannot accept commands: the node is rebooting")
 	}
+	a.countdown.Confirmed = false // the command may take long
 	switch c.Verb {
 	case "check":
 		if err := a.usable(); err != nil {
@@ -100,7 +101,7 @@ func (a *agent) hurry(urgency plan.Urgency) error {
 }
 
 func (a *agent) apply(ctx context.Context, c control.Command) error {
-	u := &update{Requested: true, Bundle: c.Bundle, Root: c.Root, Urgency: plan.Urgency(c.Reboot)}
+	u := &update{Requested: true, Bundle: c.Bundle, Root: c.Root, IsRepair: c.IsRepair, Urgency: plan.Urgency(c.Reboot)}
 	m, version, err := a.releases(ctx, u, c.Value)
 	if err != nil {
 		return err
@@ -121,7 +122,7 @@ func (a *agent) apply(ctx context.Context, c control.Command) error {
 	u.Image, u.Recall, u.Reused, u.Staged = planned.Image, planned.Recall, planned.Reused, planned.Staged
 	if current := a.record.Update; current != nil {
 		if current.Image == u.Image {
-			current.Bundle, current.Root = u.Bundle, u.Root
+			current.Bundle, current.Root, current.IsRepair = u.Bundle, u.Root, u.IsRepair
 			return a.hurry(u.Urgency)
 		}
 		if err := a.cancel("superseded by " + u.Image.Version); err != nil {
@@ -193,6 +194,11 @@ func (a *agent) rollback(ctx context.Context, urgency plan.Urgency) error {
 	case a.onTrial():
 		if urgency == plan.Never {
 			return errors.New("cannot roll back without a reboot while the health gate is running")
+		}
+		if urgency != plan.Force {
+			if err := a.checkNoMigration(ctx); err != nil {
+				return err
+			}
 		}
 		if err := a.disk.Reject(); err != nil {
 			return err

@@ -87,6 +87,9 @@ func (a *agent) facts() plan.Facts {
 	if unanswered, ok := errors.AsType[unansweredError](a.steps.err); ok {
 		f.Refused = unanswered.Error()
 	}
+	if refusal, ok := errors.AsType[permitRefusal](a.steps.err); ok {
+		f.Denied = refusal.Error()
+	}
 	if notNow, ok := errors.AsType[deferral](a.steps.err); ok {
 		f.Deferred = notNow.Error()
 	}

@@ -70,7 +70,7 @@ func (l lag) findings(now time.Time) (all []finding.Finding) {
 		warn("update to "+version, "that version has failed, and the node fell back to "+l.kept, see)
 	}
 
-	hasStalled := slices.ContainsFunc([]plan.Cause{plan.ForLock, plan.ForHook, plan.ForRetry, plan.ForBoot}, func(cause plan.Cause) bool {
+	hasStalled := slices.ContainsFunc([]plan.Cause{plan.ForLock, plan.ForPermit, plan.ForHook, plan.ForRetry, plan.ForBoot}, func(cause plan.Cause) bool {
 		return l.waits.total(cause, now) > maxStall
 	})
 	switch {

@@ -61,6 +61,7 @@ type update struct {
 	Requested bool          `json:"requested,omitempty"`
 	Rollback  bool          `json:"rollback,omitempty"` // an operator's, to the other slot
 	Recall    bool          `json:"recall,omitempty"`   // the publisher's rollback
+	IsRepair  bool          `json:"repair,omitempty"`   // see control.Command
 	Bundle    string        `json:"bundle,omitempty"`
 	Root      string        `json:"root,omitempty"` // trusted for Bundle
 	Urgency   plan.Urgency  `json:"urgency,omitempty"`

@@ -6,8 +6,6 @@ import (
 	"strings"
 	"time"
 
-	"github.com/corebox-os/corebox/pkg/box/entrance"
-	"github.com/corebox-os/corebox/pkg/box/projectdir"
 	"github.com/corebox-os/corebox/pkg/update/internal/plan"
 )
 
@@ -24,13 +22,7 @@ func (a *agent) noteBusy(f plan.Facts) time.Time {
 
 // runningTask returns the unit of an application's scheduled job or backup that runs now, or "". Such a unit is named
 // KIND-APPLICATION.SERVICE.service. Its cgroup is read instead of asking systemd, which would start a process at each step.
-// An application's upgrade counts too, because a reboot would discard its migration.
 func (a *agent) runningTask() string {
-	for _, l := range projectdir.Locals(a.hostPath("/")) {
-		if entrance.IsClosed(l) {
-			return "the upgrade of " + l.Group
-		}
-	}
 	for _, kind := range []string{"backup", "job"} {
 		groups, _ := filepath.Glob(a.hostPath("sys/fs/cgroup/system.slice/" + kind + "-*.*.service")) // the pattern is valid
 		for _, group := range groups {

@@ -8,8 +8,6 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/corebox-os/corebox/pkg/box/entrance"
-	"github.com/corebox-os/corebox/pkg/box/projectdir"
 	"github.com/corebox-os/corebox/pkg/model/project"
 	"github.com/corebox-os/corebox/pkg/update/internal/plan"
 )
@@ -29,12 +27,6 @@ func TestOnlyTheRunsOfApplicationsHoldUpAReboot(t *testing.T) {
 		populate(unit, "0")
 		require.Empty(t, a.runningTask())
 	}
-
-	shop := projectdir.Local{Root: a.Root, Group: "shop"}
-	require.NoError(t, os.MkdirAll(shop.Path(), 0o755))
-	require.Empty(t, a.runningTask())
-	require.NoError(t, entrance.Write(shop, entrance.Closed))
-	require.Equal(t, "the upgrade of shop", a.runningTask())
 }
 
 func TestTheWaitForRunsBeginsAnewAfterAPause(t *testing.T) {

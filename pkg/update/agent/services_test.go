@@ -1,16 +1,8 @@
 package agent
 
 import (
-	"io"
-	"net"
-	"net/http"
-	"os"
-	"path/filepath"
 	"testing"
 
-	"github.com/stretchr/testify/require"
-
-	"github.com/corebox-os/corebox/pkg/base/drainer"
 	"github.com/corebox-os/corebox/pkg/update/bootdisk"
 )
 
@@ -28,17 +20,7 @@ func TestServicesReturnAfterAForgottenDrain(t *testing.T) {
 func TestServicesAreWithdrawnBeforeTheReboot(t *testing.T) {
 	w := newWorld(t)
 	n := w.node("a", "")
-	n.write("var/lib/corebox/cluster/state.json", "{}", 0o644)
-	require.NoError(t, os.MkdirAll(filepath.Dir(n.dir+drainer.Socket), 0o755))
-	listener, err := net.Listen("unix", n.dir+drainer.Socket)
-	require.NoError(t, err)
-	responses := map[string]string{drainer.RedundantPath: `{"ids":["web"]}`, drainer.SettlePath: "{}", drainer.CheckPath: "[]"}
-	server := &http.Server{Handler: http.HandlerFunc(func(out http.ResponseWriter, r *http.Request) {
-		_, _ = io.WriteString(out, responses[r.URL.Path]) // the updater would log a failure
-	})}
-	go func() { _ = server.Serve(listener) }() // it ends with Close
-	t.Cleanup(func() { require.NoError(t, server.Close()) })
-
+	n.joinCluster()
 	w.publish("2")
 	n.rebootsInto("2")
 	n.await("^trial")

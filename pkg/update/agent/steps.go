@@ -20,8 +20,8 @@ import (
 // lockPoll is the pause between two requests for the reboot lock.
 const lockPoll = 15 * time.Second
 
-// permitPoll replaces it for a node whose batch has begun. The last batch may still be releasing the lock.
-const permitPoll = time.Second
+// batchPoll replaces it for a node whose batch has begun. The last batch may still be releasing the lock.
+const batchPoll = time.Second
 
 // perform carries out a step and schedules its retry. Every step may be repeated, so a
 // command interrupts all but the reboot.
@@ -49,6 +49,7 @@ func (a *agent) perform(ctx context.Context, step plan.Step) {
 	}
 	_, refused := errors.AsType[lock.Refusal](err)
 	_, deferred := errors.AsType[deferral](err)
+	_, denied := errors.AsType[permitRefusal](err)
 	switch {
 	case step.Action == plan.Check, step.Action == plan.Abort:
 	case step.Action == plan.Resume:
@@ -58,9 +59,11 @@ func (a *agent) perform(ctx context.Context, step plan.Step) {
 	case step.Action == plan.Report:
 		a.reports.done(err, a.config.Interval)
 	case refused && errors.Is(err, errcode.Busy):
-		a.steps = attempt{err: err, next: after(permitPoll)}
+		a.steps = attempt{err: err, next: after(batchPoll)}
 	case refused:
 		a.steps = attempt{err: err, next: after(lockPoll)}
+	case denied:
+		a.steps = attempt{err: err, next: after(a.asks.pause(a.config.Strategy))}
 	case deferred:
 		a.steps = attempt{err: err, next: after(hookRetry)}
 	case err != nil:
@@ -74,7 +77,8 @@ func (a *agent) perform(ctx context.Context, step plan.Step) {
 func isFault(err error) bool {
 	_, refused := errors.AsType[lock.Refusal](err)
 	_, deferred := errors.AsType[deferral](err)
-	return err != nil && !refused && !deferred
+	_, denied := errors.AsType[permitRefusal](err)
+	return err != nil && !refused && !deferred && !denied
 }
 
 func (a *agent) execute(ctx context.Context, step plan.Step) error {
@@ -92,6 +96,8 @@ func (a *agent) execute(ctx context.Context, step plan.Step) error {
 			return err
 		}
 		return a.acquire(ctx)
+	case plan.Ask:
+		return a.askPermit(ctx)
 	case plan.Drain:
 		return a.drain(ctx)
 	case plan.Warn:

@@ -46,7 +46,7 @@ type Status struct {
 	// The codes of Reason and Error, for programs.
 	ReasonCode errcode.Code `json:"reasonCode,omitempty"`
 	ErrorCode  errcode.Code `json:"errorCode,omitempty"`
-	// Cause is the kind of thing that Reason names: lock, hook, window, operator, users, rollout, retry or boot.
+	// Cause is the kind of thing that Reason names: lock, permit, hook, window, operator, users, rollout, retry or boot.
 	Cause string `json:"cause,omitempty"`
 	// Failed says that the last step of an update failed, not just a check or a report.
 	Failed bool `json:"failed,omitempty"`
@@ -117,4 +117,6 @@ type Command struct {
 	Root           string `json:"root,omitempty"`   // absolute path of a root.json to trust for Bundle
 	AllowDowngrade bool   `json:"allowDowngrade,omitempty"`
 	Reboot         string `json:"reboot,omitempty"` // never, now or force; "" follows the strategy
+	// IsRepair lets the reboot for apply take down the last working instance of a service.
+	IsRepair bool `json:"repair,omitempty"`
 }

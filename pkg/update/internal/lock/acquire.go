@@ -43,7 +43,7 @@ func (v *survey) isValidFor(semaphore Semaphore) bool {
 func (s Store) Acquire(ctx context.Context, h Holder) error {
 	var known *survey
 	var refusal error
-	nodeName := sync.OnceValues(func() (string, error) { return s.nodeName(ctx, h.ID) })
+	nodeName := sync.OnceValues(func() (string, error) { return s.nodeName(ctx, h) })
 	_, err := s.Change(ctx, func(semaphore *Semaphore) (err error) {
 		if !known.isValidFor(*semaphore) {
 			known, err = s.survey(ctx, *semaphore)

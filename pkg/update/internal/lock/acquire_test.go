@@ -1,6 +1,7 @@
 package lock
 
 import (
+	"context"
 	"fmt"
 	"testing"
 
@@ -58,4 +59,18 @@ func TestAHolderThatAsksAgainWritesNothing(t *testing.T) {
 	_, err := acquire(t, s.own())
 	require.NoError(t, err)
 	require.Equal(t, before, s.revision)
+}
+
+func TestANodeThatIsNamedAfterItsHostReadsOnlyItsOwnRecord(t *testing.T) {
+	for hostname, readsOfAll := range map[string]int{"first": 0, "second": 1, "renamed": 1} {
+		s := newMockStore(t, 1)
+		s.join("first", "id1")
+		s.join("second", "id2")
+		require.NoError(t, WithStore(t.Context(), s.own(), func(ctx context.Context, store Store) error {
+			name, err := store.nodeName(ctx, Holder{ID: "id1", Name: hostname})
+			require.Equal(t, "first", name)
+			return err
+		}))
+		require.Equal(t, readsOfAll, s.reads[nodesPrefix], hostname)
+	}
 }

@@ -35,9 +35,14 @@ func (s Store) findNode(ctx context.Context, machineID, key string, options ...c
 }
 
 // nodeName returns "" for a node that is in no cluster. That includes a user of a plain etcd
-// who may read the lock and nothing else.
-func (s Store) nodeName(ctx context.Context, machineID string) (string, error) {
-	name, err := s.findNode(ctx, machineID, nodesPrefix, clientv3.WithPrefix())
+// who may read the lock and nothing else. Most nodes are named after their hosts, which spares them the read of all records.
+func (s Store) nodeName(ctx context.Context, h Holder) (name string, err error) {
+	if h.Name != "" {
+		name, err = s.findNode(ctx, h.ID, nodesPrefix+h.Name)
+	}
+	if err == nil && name == "" {
+		name, err = s.findNode(ctx, h.ID, nodesPrefix, clientv3.WithPrefix())
+	}
 	if errors.Is(err, rpctypes.ErrPermissionDenied) {
 		return "", nil
 	}

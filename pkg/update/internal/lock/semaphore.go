@@ -11,6 +11,7 @@ import (
 
 	"github.com/corebox-os/corebox/pkg/model/errcode"
 	"github.com/corebox-os/corebox/pkg/model/layout"
+	"github.com/corebox-os/corebox/pkg/model/permit"
 )
 
 // A Refusal is the reason why it is not this node's turn. It is no fault.
@@ -125,21 +126,23 @@ func (s *Semaphore) permits(h Holder) bool {
 }
 
 func quorumSurvives(h Holder, holders []Holder, members []Member) error {
-	voters, remaining, votes := 0, 0, false
+	voters, remaining := permit.Pool{IsQuorum: true, Members: map[string]permit.Health{}}, 0
 	for _, m := range members {
-		if !m.Voter {
-			continue
-		}
-		voters++
-		votes = votes || m.ID == h.Member
-		if m.Healthy && !slices.ContainsFunc(holders, func(o Holder) bool { return o.Member == m.ID && !o.Operator }) {
+		holds := slices.ContainsFunc(holders, func(o Holder) bool { return o.Member == m.ID && !o.Operator })
+		switch id := fmt.Sprint(m.ID); {
+		case !m.Voter:
+		case m.ID == h.Member: // nobody has probed it
+			voters.Members[id] = permit.Working
+		case m.Healthy && !holds:
+			voters.Members[id] = permit.Working
 			remaining++
+		default:
+			voters.Members[id] = permit.Broken
 		}
 	}
-	// No amount of waiting lets a sole voter reboot without an outage.
-	quorum := voters/2 + 1
-	if votes && voters > 1 && remaining < quorum {
-		return Refusal(fmt.Sprintf("a reboot would break kvd's quorum: %d of %d voters would remain, and %d are needed", remaining, voters, quorum))
+	facts := permit.Facts{Pools: []permit.Pool{voters}}
+	if facts.Ask(permit.Disruption{Node: fmt.Sprint(h.Member)}) != nil {
+		return Refusal(fmt.Sprintf("a reboot would break kvd's quorum: only %d of %d voters would remain", remaining, len(voters.Members)))
 	}
 	return nil
 }

@@ -21,6 +21,8 @@ func Next(f Facts) Step {
 	switch {
 	case f.Rebooting:
 		return Step{Action: Wait, Reason: "rebooting into " + f.Version}
+	case f.Countdown.Confirmed && f.Phase == Activated && booted: // nothing comes between the last request for the permit and the reboot
+		return f.updating()
 	case f.Phase == Tried && !f.Trial && f.due(f.RetryAt):
 		return Step{Action: Conclude}
 	case f.Resuming && booted && f.due(f.ResumeAt):
@@ -57,6 +59,9 @@ func (f Facts) LeftToOperator() bool {
 }
 
 func (f Facts) retry() Step {
+	if f.Denied != "" {
+		return waitFor(ForPermit, f.Denied, time.Time{})
+	}
 	if f.Deferred != "" {
 		return waitFor(ForHook, f.Deferred, f.RetryAt)
 	}
@@ -168,11 +173,14 @@ func (f Facts) countDown() Step {
 	needsRepeating := c.Early() && !usersHaveTime
 	hooksDue := !c.Drained || needsRepeating
 	needsHooks := !forced && hooksDue
+	ask := Step{Action: Ask, Cause: ForPermit, Reason: "asking for the permit to reboot"}
 	switch {
 	case needsLock && !f.due(f.RetryAt):
 		return waitFor(ForLock, f.Refused, time.Time{})
 	case needsLock:
 		return Step{Action: Lock, Cause: ForLock, Reason: "asking for the reboot lock"}
+	case !c.Permitted && !forced:
+		return ask
 	case needsHooks:
 		return Step{Action: Drain, Cause: ForHook, Reason: "running the pre-reboot hooks"}
 	case c.RebootAt.IsZero():
@@ -185,6 +193,8 @@ func (f Facts) countDown() Step {
 		return Step{Action: Activate}
 	case usersHaveTime:
 		return waitFor(ForUsers, "logged-in users were warned of the reboot", c.RebootAt)
+	case !c.Confirmed && !forced:
+		return ask
 	}
 	return Step{Action: Reboot}
 }

@@ -29,8 +29,8 @@ type Urgency string
 const (
 	ByStrategy Urgency = ""
 	Never      Urgency = "never" // at the operator's next reboot
-	Now        Urgency = "now"   // without window and delay, but with the lock
-	Force      Urgency = "force" // also without the lock and the last check
+	Now        Urgency = "now"   // without window and delay, but with the lock and the permit
+	Force      Urgency = "force" // also without the lock, the permit and the last check
 )
 
 // Facts are the state of a node at one moment.
@@ -66,6 +66,7 @@ type Facts struct {
 	CheckAt, RetryAt, ResumeAt, UnlockAt, ReportAt time.Time
 
 	Refused  string // why the lock was not granted
+	Denied   string // why the permit was not granted
 	Deferred string // why a pre-reboot hook said "not now"
 	// PostponedUntil is when a version that was given up during an outage is tried again.
 	PostponedUntil time.Time
@@ -74,7 +75,10 @@ type Facts struct {
 // A Countdown is the progress of the last steps before a reboot. It starts over whenever the
 // node has to wait for anything but the lock or its users.
 type Countdown struct {
-	Locked   bool
+	Locked bool
+	// Permitted says that the permit was granted, BEFORE the hooks. Confirmed says that it was granted again, AFTER all other steps.
+	Permitted, Confirmed bool
+
 	Drained  bool      // the pre-reboot hooks have agreed
 	RebootAt time.Time // as announced to users; zero before the warning
 	// Delayed says that users were given time. The steps from the hooks to the activation run
@@ -98,6 +102,7 @@ const (
 	Download   Action = "download"
 	Validate   Action = "validate"
 	Lock       Action = "lock"
+	Ask        Action = "ask"   // for the permit
 	Drain      Action = "drain" // run the pre-reboot hooks
 	Warn       Action = "warn"
 	Prepare    Action = "prepare" // record what works, for the health gate
@@ -105,7 +110,7 @@ const (
 	Reboot     Action = "reboot"
 	Conclude   Action = "conclude" // record how the trial ended
 	Deactivate Action = "deactivate"
-	Abort      Action = "abort" // end the countdown and give up the lock
+	Abort      Action = "abort" // end the countdown, and give up the lock and the permit
 	Cancel     Action = "cancel"
 	Resume     Action = "resume" // run the post-reboot hooks
 	Unlock     Action = "unlock"
@@ -118,6 +123,7 @@ type Cause string
 // The causes.
 const (
 	ForLock     Cause = "lock"
+	ForPermit   Cause = "permit" // another disruption, a migration, the quorum or the last instance of a service
 	ForHook     Cause = "hook"
 	ForWindow   Cause = "window"
 	ForOperator Cause = "operator" // to reboot, or to turn updates on
@@ -129,7 +135,7 @@ const (
 
 // Causes lists every Cause.
 func Causes() []Cause {
-	return []Cause{ForLock, ForHook, ForWindow, ForOperator, ForUsers, ForRollout, ForRetry, ForBoot}
+	return []Cause{ForLock, ForPermit, ForHook, ForWindow, ForOperator, ForUsers, ForRollout, ForRetry, ForBoot}
 }
 
 // A Step is what to do next. Reason, Cause and Until explain a step that waits or gives up.

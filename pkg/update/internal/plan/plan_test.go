@@ -19,6 +19,9 @@ func conditions() map[string]func(*Facts) {
 		return func(f *Facts) { f.Config.Windows, _ = config.ParseWindows(text) }
 	}
 	urgency := func(u Urgency) func(*Facts) { return func(f *Facts) { f.Requested, f.Urgency = true, u } }
+	drained := func(f *Facts, rebootAt time.Time) {
+		f.Countdown.Permitted, f.Countdown.Drained, f.Countdown.RebootAt = true, true, rebootAt
+	}
 	return map[string]func(*Facts){
 		"partial": phase(Partial), "staged": phase(Staged), "activated": phase(Activated), "tried": phase(Tried),
 		"open": window("11:00 2h"), "closed": window("13:00 1h"),
@@ -44,10 +47,13 @@ func conditions() map[string]func(*Facts) {
 		"unvalidated":  func(f *Facts) { f.Validated = false },
 		"failed":       func(f *Facts) { f.RetryAt = later },
 		"refused":      func(f *Facts) { f.RetryAt, f.Refused, f.Claimed = later, "held by b", true },
+		"permitted":    func(f *Facts) { f.Countdown.Permitted = true },
+		"confirmed":    func(f *Facts) { f.Countdown.Confirmed = true },
+		"denied":       func(f *Facts) { f.RetryAt, f.Denied = later, "waits for b" },
 		"locked":       func(f *Facts) { f.Countdown.Locked, f.Claimed = true, true },
-		"users":        func(f *Facts) { f.Countdown.RebootAt, f.Countdown.Drained, f.Countdown.Delayed = later, true, true },
-		"warned":       func(f *Facts) { f.Countdown.RebootAt, f.Countdown.Drained = noon(), true },
-		"drained":      func(f *Facts) { f.Countdown.Drained, f.Drained = true, true },
+		"users":        func(f *Facts) { f.Countdown.Delayed = true; drained(f, later) },
+		"warned":       func(f *Facts) { drained(f, noon()) },
+		"drained":      func(f *Facts) { f.Drained = true; drained(f, time.Time{}) },
 		"undone":       func(f *Facts) { f.Drained = true },
 		"delayed":      func(f *Facts) { f.Countdown.Delayed = true },
 		"repeated":     func(f *Facts) { f.Countdown.Repeated = true },
@@ -104,14 +110,18 @@ func TestNext(t *testing.T) {
 
 		"staged unvalidated":           "validate",
 		"staged booting":               "wait the node has not finished",
-		"staged":                       "drain",
-		"staged open":                  "drain",
+		"staged":                       "ask",
+		"staged permitted":             "drain",
+		"staged open":                  "ask",
+		"staged open permitted":        "drain",
 		"staged drained":               "warn",
 		"staged closed":                "wait outside the reboot window",
-		"staged closed now":            "drain",
+		"staged closed now":            "ask",
+		"staged closed now permitted":  "drain",
 		"staged force":                 "warn",
 		"staged force booting":         "warn",
-		"staged off now":               "drain",
+		"staged off now":               "ask",
+		"staged off now permitted":     "drain",
 		"staged withdrawn":             "cancel no longer offered",
 		"staged withdrawn unreachable": "wait the last check failed",
 		"staged withdrawn invalid":     "wait the configuration is invalid",
@@ -119,26 +129,31 @@ func TestNext(t *testing.T) {
 		"staged postponed off":         "wait 2 was given up during an outage",
 		"staged postponed withdrawn":   "cancel",
 
-		"staged open task":             "wait backup-shop.db.service is still running",
-		"staged open task lock":        "wait backup-shop.db.service",
-		"staged open task lock locked": "abort backup-shop.db.service",
-		"staged open task drained":     "warn",
-		"staged open task now":         "drain",
-		"staged closing task":          "drain",
-		"staged closed task":           "wait outside the reboot window",
-		"staged task":                  "wait backup-shop.db.service is still running",
-		"staged task now":              "drain",
-		"staged task endless":          "drain",
-		"staged open task endless":     "wait backup-shop.db.service",
-		"partial open task":            "download",
+		"staged open task":               "wait backup-shop.db.service is still running",
+		"staged open task lock":          "wait backup-shop.db.service",
+		"staged open task lock locked":   "abort backup-shop.db.service",
+		"staged open task drained":       "warn",
+		"staged open task now":           "ask",
+		"staged open task now permitted": "drain",
+		"staged closing task":            "ask",
+		"staged closing task permitted":  "drain",
+		"staged closed task":             "wait outside the reboot window",
+		"staged task":                    "wait backup-shop.db.service is still running",
+		"staged task now":                "ask",
+		"staged task now permitted":      "drain",
+		"staged task endless":            "ask",
+		"staged task endless permitted":  "drain",
+		"staged open task endless":       "wait backup-shop.db.service",
+		"partial open task":              "download",
 
-		"staged users":                                "prepare",
-		"staged users rechecked":                      "activate",
-		"activated users rechecked":                   "wait logged-in users",
-		"activated users rechecked now":               "drain",
-		"activated warned delayed rechecked":          "drain",
-		"activated warned delayed repeated":           "prepare",
-		"activated warned delayed repeated rechecked": "reboot",
+		"staged users":                                          "prepare",
+		"staged users rechecked":                                "activate",
+		"activated users rechecked":                             "wait logged-in users",
+		"activated users rechecked now":                         "drain",
+		"activated warned delayed rechecked":                    "drain",
+		"activated warned delayed repeated":                     "prepare",
+		"activated warned delayed repeated rechecked":           "ask",
+		"activated warned delayed repeated rechecked confirmed": "reboot",
 
 		"staged deferred":             "wait not now",
 		"staged deferred lock locked": "abort not now",
@@ -159,16 +174,25 @@ func TestNext(t *testing.T) {
 		"staged warned prepared unreachable":       "abort the last check failed",
 		"staged warned prepared unreachable force": "activate",
 		"staged warned prepared withdrawn offline": "activate",
-		"activated warned rechecked":               "reboot",
+		"activated warned rechecked":               "ask",
+		"activated warned rechecked confirmed":     "reboot",
 
-		"staged lock":                "lock",
-		"staged lock now":            "lock",
-		"staged lock force":          "warn",
-		"staged lock closed":         "wait outside",
-		"staged lock refused":        "wait held by b",
-		"staged lock refused closed": "abort outside",
-		"staged lock locked":         "drain",
-		"staged lock locked failed":  "abort retrying",
+		"staged denied":                                   "wait waits for b",
+		"staged denied now":                               "wait waits for b",
+		"staged permitted deferred":                       "abort not now",
+		"activated warned rechecked force":                "reboot",
+		"activated warned rechecked due":                  "check",
+		"activated warned rechecked due unsent confirmed": "reboot",
+
+		"staged lock":                  "lock",
+		"staged lock now":              "lock",
+		"staged lock force":            "warn",
+		"staged lock closed":           "wait outside",
+		"staged lock refused":          "wait held by b",
+		"staged lock refused closed":   "abort outside",
+		"staged lock locked":           "ask",
+		"staged lock locked permitted": "drain",
+		"staged lock locked failed":    "abort retrying",
 
 		"staged off":                       "prepare",
 		"staged off prepared":              "check",
@@ -205,7 +229,8 @@ func TestNext(t *testing.T) {
 func TestCausesOfWaiting(t *testing.T) {
 	for cause, states := range map[Cause][]string{
 		ForLock:     {"staged lock", "staged lock refused"},
-		ForHook:     {"resuming", "staged", "staged deferred", "staged unresumed"},
+		ForPermit:   {"staged", "staged denied", "activated warned rechecked"},
+		ForHook:     {"resuming", "staged permitted", "staged deferred", "staged unresumed"},
 		ForWindow:   {"staged closed"},
 		ForOperator: {"unconfigured", "manual", "activated off"},
 		ForUsers:    {"activated users rechecked"},
@@ -227,7 +252,7 @@ func TestCausesOfWaiting(t *testing.T) {
 func TestNoUnaskedRebootWithoutEveryPermission(t *testing.T) {
 	random, all, reboots := rand.New(rand.NewPCG(1, 1)), slices.Sorted(maps.Keys(conditions())), 0
 	for range 20000 {
-		words := []string{"activated", "warned", "rechecked"}[random.IntN(2):]
+		words := []string{"activated", "warned", "rechecked", "confirmed"}[random.IntN(2):]
 		for range random.IntN(5) {
 			words = append(words, all[random.IntN(len(all))])
 		}
@@ -237,6 +262,9 @@ func TestNoUnaskedRebootWithoutEveryPermission(t *testing.T) {
 		}
 		reboots++
 		start, _ := f.Config.Windows.Next(f.Now)
+		if !f.Countdown.Permitted || !f.Countdown.Confirmed {
+			t.Fatalf("reboots without its permit with %v", words)
+		}
 		if !f.Countdown.Drained || f.Countdown.Early() || f.Resuming || f.PostponedUntil.After(f.Now) {
 			t.Fatalf("reboots without its hooks, or too soon, with %v", words)
 		}
