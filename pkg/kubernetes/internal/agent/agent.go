@@ -3,6 +3,7 @@
 package agent
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -45,7 +46,8 @@ type agent struct {
 	session *concurrency.Session
 
 	setbacks   map[plan.Step]setback
-	generation int // of the spec that they are for
+	refusal    refusal // of the last request for the permit
+	generation int     // of the spec that they are for
 	published  plan.Report
 	nodeGone   time.Time // since when the API has had no Node object; zero if it has one
 	crashes    plan.Crashes
@@ -158,7 +160,8 @@ func (a *agent) look(ctx context.Context) (r *round, due []plan.Step, err error)
 	if decision.Waiting == "" { // a step that waits for another node has not stopped failing
 		a.setbacks = kept
 	}
-	r.self.Waiting = decision.Waiting
+	due, waitsFor := a.refusal.postpone(due, time.Now())
+	r.self.Waiting = cmp.Or(decision.Waiting, waitsFor)
 	return r, due, r.publish(ctx)
 }
 
@@ -183,7 +186,7 @@ func (a *agent) attempt(ctx context.Context, r *round, step plan.Step) (ran bool
 		defer cancel()
 		return ran, mutex.Unlock(call)
 	}
-	return true, r.run(ctx, step)
+	return true, r.withPermit(ctx, step, r.run)
 }
 
 // runLocked decides again BEFORE the step, and reports AFTER it, so that the lock's holders see each other's work.
@@ -192,7 +195,7 @@ func (a *agent) runLocked(ctx context.Context, step plan.Step) (ran bool, err er
 	if err != nil || !slices.Contains(due, step) {
 		return false, err
 	}
-	if err := r.run(ctx, step); err != nil {
+	if err := r.withPermit(ctx, step, r.run); err != nil {
 		return true, err
 	}
 	_, _, err = a.look(ctx)

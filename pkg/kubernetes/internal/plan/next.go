@@ -44,6 +44,11 @@ func (s Step) Exclusive(r Role) bool {
 	return r == ControlPlane && slices.Contains([]Step{Pin, Create, Join, UpgradeCluster, UpgradeControlPlane, Renew, Restart}, s)
 }
 
+// Disrupts reports whether a step of an upgrade stops an API server or drains the node, and so needs the node's permit.
+func (s Step) Disrupts() bool {
+	return s == UpgradeCluster || s == UpgradeControlPlane || s == UpgradeKubelet
+}
+
 const (
 	// RenewBefore is how long before their expiry the control plane's certificates are renewed. They last a year.
 	RenewBefore = 120 * 24 * time.Hour
