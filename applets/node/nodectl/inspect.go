@@ -49,7 +49,7 @@ func inspectCommands(call *cli.Call) []*ucli.Command {
 			Flags: []ucli.Flag{
 				&ucli.GenericFlag{Name: "selector", Aliases: []string{"l"}, Value: new(ctl.AllTerms), Usage: "the nodes with `LABELS` such as role=web,zone!=a; may be repeated; '' is all"},
 				&ucli.BoolFlag{Name: "dry-run", Usage: "only print the nodes, in their order"},
-				&ucli.BoolFlag{Name: "force", Usage: "reboot even if the store loses its quorum meanwhile, or a node cannot record what works"},
+				&ucli.BoolFlag{Name: "force", Usage: "reboot without a permit, and even if a node cannot record what works"},
 				&ucli.BoolFlag{Name: "no-wait", Usage: "return when the reboot has begun"},
 				ctl.CredentialsFlag(),
 				&ucli.DurationFlag{Name: "timeout", Value: 10 * time.Minute, DefaultText: "10m", Usage: "give up on a node after `DURATION`", Action: ctl.CheckTimeout},

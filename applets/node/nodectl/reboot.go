@@ -21,6 +21,8 @@ import (
 	"github.com/corebox-os/corebox/pkg/cluster/local"
 	"github.com/corebox-os/corebox/pkg/cluster/registry"
 	"github.com/corebox-os/corebox/pkg/control/rollout"
+	"github.com/corebox-os/corebox/pkg/model/errcode"
+	"github.com/corebox-os/corebox/pkg/model/permit"
 )
 
 // A reboot is one run of `nodectl reboot`.
@@ -117,9 +119,9 @@ func (r reboot) rebootable(cluster overview.Cluster, name string) (overview.Node
 	if i < 0 {
 		return overview.Node{}, registry.UnknownError(name)
 	}
-	node, voters, others := cluster.Nodes[i], cluster.Store.Voters, cluster.VotersBeside(name)
-	if node.Store == overview.Voter && voters > 1 && 2*others <= voters && !r.isForced { // an only voter can never be spared
-		return node, fmt.Errorf("the store would lose its quorum without %s, since only %d of its %d voters would stay up; wait until the others are back, or use --force", name, others, voters)
+	node, facts := cluster.Nodes[i], permit.Facts{Pools: []permit.Pool{cluster.Voters()}}
+	if facts.Ask(permit.Disruption{Node: name}) != nil && !r.isForced {
+		return node, fmt.Errorf("the store would lose its quorum without %s; wait until its other voters are back, or use --force", name)
 	}
 	return node, nil
 }
@@ -148,9 +150,27 @@ func (r reboot) all(ctx context.Context, names, down []string) error {
 	return nil
 }
 
+// one starts over while the node waits for its permit, because what works on the node may change meanwhile.
 func (r reboot) one(ctx context.Context, name string) error {
+	const poll = 3 * time.Second
 	ctx, cancel := context.WithTimeout(ctx, r.timeout)
 	defer cancel()
+	for said := ""; ; {
+		err := r.attempt(ctx, name)
+		if !errors.Is(err, errcode.Busy) {
+			return err
+		}
+		if err.Error() != said {
+			said = err.Error()
+			r.verbs.say(said)
+		}
+		if !clock.Sleep(ctx, poll) {
+			return fmt.Errorf("%s, and the time is up; --force reboots it all the same", said)
+		}
+	}
+}
+
+func (r reboot) attempt(ctx context.Context, name string) error {
 	cluster, err := r.readCluster(ctx) // another voter may have gone since the plan
 	if err != nil {
 		return fmt.Errorf("%s was not rebooted: %w", name, err)
@@ -168,12 +188,16 @@ func (r reboot) one(ctx context.Context, name string) error {
 		}
 	}
 	state := ""
-	err = nodeapi.Reboot.Each(ctx, r.reader.Nodes, node.Node, r.timeout, nodeapi.None{}, func(step nodeapi.Step) {
+	show := func(step nodeapi.Step) {
 		state = step.State
 		r.verbs.say(name + ": " + state)
-	})
+	}
+	err = nodeapi.Reboot.Each(ctx, r.reader.Nodes, node.Node, r.timeout, nodeapi.RebootOrder{Force: r.isForced}, show)
+	if r.isForced && state == "" && nodeapi.HasResponded(err) { // version.Previous asks for no permit, and refuses the parameter
+		err = nodeapi.Reboot.Each(ctx, r.reader.Nodes, node.Node, r.timeout, nodeapi.RebootOrder{}, show)
+	}
 	if state != "rebooting" || nodeapi.HasResponded(err) { // any other error is noded stopping
-		return errors.New(ctl.OneLine(fmt.Sprintf("%s: %v", name, err)))
+		return errcode.Of(err).Received(ctl.OneLine(fmt.Sprintf("%s: %v", name, err)))
 	}
 	if !r.waits {
 		return nil

@@ -50,7 +50,8 @@ func TestRequestsKeepTheirFormOnTheWire(t *testing.T) {
 	travels(t, Containers, ContainerQuery{All: true}, "GET /v1/containers?all=true")
 	order := RestartOrder{Name: "shop/web", Settle: new(time.Duration(0)), Earlier: []string{"shop/db"}}
 	travels(t, RestartName, order, "POST /v1/restart?earlier=shop%2Fdb&name=shop%2Fweb&settle=0s&timeout=1m0s")
-	travels(t, Reboot, None{}, "POST /v1/reboot?timeout=1m0s")
+	travels(t, Reboot, RebootOrder{}, "POST /v1/reboot?timeout=1m0s")
+	travels(t, Reboot, RebootOrder{Force: true}, "POST /v1/reboot?force=true&timeout=1m0s")
 	travels(t, PassGate, Payload[Baseline]{Baseline(`{"later":1}`)}, `POST /v1/gate {"later":1}`)
 	travels(t, Drift, DriftQuery{[]string{"a", "b"}}, "GET /v1/drift?group=a&group=b&timeout=1m0s")
 	travels(t, Logins, LoginQuery{[]string{"k"}}, "GET /v1/logins?revoke=k&timeout=1m0s")

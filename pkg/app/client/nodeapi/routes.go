@@ -51,7 +51,7 @@ var (
 	Containers  = Route[ContainerQuery, Container]{Pattern: "GET /v1/containers", Role: Operator}
 	RestartName = Route[RestartOrder, Step]{Pattern: "POST /v1/restart", Role: Operator, Event: "restart", Grace: 15 * time.Second}
 	PlanRestart = Route[RestartOrder, Step]{Pattern: "POST /v1/restart/plan", Role: Operator, Grace: 15 * time.Second}
-	Reboot      = Route[None, Step]{Pattern: "POST /v1/reboot", Role: Operator, Event: "reboot", Grace: 15 * time.Second}
+	Reboot      = Route[RebootOrder, Step]{Pattern: "POST /v1/reboot", Role: Operator, Event: "reboot", Grace: 15 * time.Second}
 	GetBaseline = Route[None, Baseline]{Pattern: "GET /v1/gate", Role: Operator}
 	PassGate    = Route[Payload[Baseline], GateVerdict]{Pattern: "POST /v1/gate", Role: Operator}
 
@@ -190,6 +190,11 @@ type RestartOrder struct {
 	Settle *time.Duration `param:"settle"`
 	// Earlier names what has been restarted without that watch, and is to be watched along with Name.
 	Earlier []string `param:"earlier"`
+}
+
+// A RebootOrder fails with errcode.Busy while the node's permit waits for something that ends by itself.
+type RebootOrder struct {
+	Force bool `param:"force"` // asks for no permit
 }
 
 // A Step is how far a restart or a reboot has come.

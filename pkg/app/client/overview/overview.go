@@ -19,6 +19,7 @@ import (
 	"github.com/corebox-os/corebox/pkg/model/finding"
 	"github.com/corebox-os/corebox/pkg/model/gitsource"
 	"github.com/corebox-os/corebox/pkg/model/layout"
+	"github.com/corebox-os/corebox/pkg/model/permit"
 	"github.com/corebox-os/corebox/pkg/model/project"
 	"github.com/corebox-os/corebox/pkg/node/tunnel"
 )
@@ -140,14 +141,24 @@ func (f facts) cluster() Cluster {
 	return c
 }
 
-// VotersBeside returns how many voters the store can count on without one node. It leaves out those that are about to reboot.
-func (c Cluster) VotersBeside(name string) (count int) {
+// Voters returns the pool of the store's quorum.
+func (c Cluster) Voters() permit.Pool {
+	members := map[string]permit.Health{}
 	for _, n := range c.Nodes {
-		if n.Name != name && n.Store == Voter && n.runsKVD() && !n.IsStopping() {
-			count++
+		switch {
+		case n.Store != Voter:
+		case !n.runsKVD():
+			members[n.Name] = permit.Broken
+		case n.IsStopping():
+			members[n.Name] = permit.Drained
+		default:
+			members[n.Name] = permit.Working
 		}
 	}
-	return count
+	for i := len(members); i < c.Store.Voters; i++ {
+		members[fmt.Sprint("voter without a node ", i)] = permit.Broken
+	}
+	return permit.Pool{IsQuorum: true, Members: members}
 }
 
 // IsStopping reports whether a node is drained for a shutdown or an update.

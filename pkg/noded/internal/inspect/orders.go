@@ -27,7 +27,7 @@ func (s Server) commandUpdater(ctx context.Context, c nodeapi.UpdaterCommand, ou
 	}
 	command := control.Command{Verb: c.Verb}
 	if c.Verb == "rollback" {
-		command.Reboot = "now"
+		command.Reboot = urgency(true, c.Force)
 	}
 	out.deed.Detail = c.Verb
 	status, err := s.updater().Do(ctx, command)
@@ -39,6 +39,17 @@ func (s Server) commandUpdater(ctx context.Context, c nodeapi.UpdaterCommand, ou
 	}
 	out.deed.Detail += "; the node runs " + status.Running.Version
 	return nil
+}
+
+// urgency returns a control.Command's Reboot.
+func urgency(isNow, isForced bool) string {
+	switch {
+	case isForced:
+		return "force"
+	case isNow:
+		return "now"
+	}
+	return ""
 }
 
 func (s Server) keepBundle(_ context.Context, upload nodeapi.BundleUpload, out *response[none]) error {

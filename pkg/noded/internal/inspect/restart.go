@@ -3,12 +3,17 @@ package inspect
 import (
 	"context"
 	"encoding/json"
+	"errors"
+	"fmt"
 	"slices"
 	"strings"
 
 	"github.com/corebox-os/corebox/pkg/app/client/nodeapi"
 	"github.com/corebox-os/corebox/pkg/app/node/workload"
+	"github.com/corebox-os/corebox/pkg/base/drainer"
 	"github.com/corebox-os/corebox/pkg/box/projectdir"
+	"github.com/corebox-os/corebox/pkg/model/errcode"
+	"github.com/corebox-os/corebox/pkg/model/permit"
 	"github.com/corebox-os/corebox/pkg/model/project"
 	"github.com/corebox-os/corebox/pkg/update/gate"
 )
@@ -59,16 +64,44 @@ func (s Server) announceRestart(ctx context.Context, name, state string, out *re
 	return set, out.send(step{State: state, Names: set.Names()})
 }
 
-func (s Server) reboot(ctx context.Context, _ none, out *response[step]) error {
-	if err := out.send(step{State: "draining"}); err != nil {
+// reboot asks for the permit BEFORE the drain, and again AFTER it.
+func (s Server) reboot(ctx context.Context, order nodeapi.RebootOrder, out *response[step]) error {
+	p := drainer.Permit{Noded: drainer.Client{Root: string(s.Root)}, Purpose: string(permit.Reboot)}
+	announce := func(state string) error {
+		if !order.Force {
+			if err := askToReboot(ctx, p); err != nil {
+				return err
+			}
+		}
+		return out.send(step{State: state})
+	}
+	if err := announce("draining"); err != nil {
+		out.deed.Verb = "" // nothing has happened, and the client may ask again
 		return err
 	}
 	out.deed.begin()
-	err := workload.Node{Root: s.Root}.Reboot(ctx, func() error { return out.send(step{State: "rebooting"}) })
-	if err == nil { // the event of its boot is the outcome
-		out.deed.Verb = ""
+	err := workload.Node{Root: s.Root}.Reboot(ctx, func() error { return announce("rebooting") })
+	if err != nil {
+		p.Return(ctx)
+		return err
 	}
-	return err
+	out.deed.Verb = "" // the event of its boot is the outcome
+	return nil
+}
+
+// askToReboot fails with errcode.Busy if the node waits only for something that ends by itself.
+func askToReboot(ctx context.Context, p drainer.Permit) error {
+	const override = "--force reboots it all the same"
+	refusal, err := p.Ask(ctx, false)
+	switch {
+	case err != nil:
+		return fmt.Errorf("cannot get a permit: %w; %s", err, override)
+	case refusal == nil:
+		return nil
+	case refusal.Passes:
+		return errcode.Busy.Mark(errors.New("it waits " + refusal.Reason))
+	}
+	return fmt.Errorf("it has no permit, %s; %s", refusal.Reason, override)
 }
 
 // baseline and passGate let `nodectl reboot` use the health gate of an update.

@@ -19,10 +19,12 @@ import (
 	"github.com/corebox-os/corebox/pkg/app/client/nodeapi"
 	"github.com/corebox-os/corebox/pkg/base/atomicfile"
 	"github.com/corebox-os/corebox/pkg/cluster/events"
+	"github.com/corebox-os/corebox/pkg/cluster/pki"
 	"github.com/corebox-os/corebox/pkg/disk/esp"
 	"github.com/corebox-os/corebox/pkg/disk/kargs"
 	"github.com/corebox-os/corebox/pkg/disk/secureboot"
 	"github.com/corebox-os/corebox/pkg/model/errcode"
+	"github.com/corebox-os/corebox/pkg/model/layout"
 	"github.com/corebox-os/corebox/pkg/update/config"
 	"github.com/corebox-os/corebox/pkg/update/control"
 )
@@ -43,7 +45,8 @@ func (s Server) receiveUpgrade(ctx context.Context, upload nodeapi.Payload[io.Re
 	}
 	defer s.receiving.Unlock()
 	body := impatientReader{http.MaxBytesReader(out.w, io.NopCloser(upload.Body), maxBundle), http.NewResponseController(out.w), s.stall}
-	if err := s.upgrade(ctx, bufio.NewReaderSize(body, maxOrder)); err != nil {
+	isOperator := pki.HasRole(out.request.TLS.PeerCertificates[0], layout.Operator)
+	if err := s.upgrade(ctx, bufio.NewReaderSize(body, maxOrder), isOperator); err != nil {
 		_, _ = io.Copy(io.Discard, body) // or the client would see only a broken connection
 		return statusError{http.StatusConflict, err}
 	}
@@ -95,7 +98,7 @@ func (s Server) upgradeFacts(ctx context.Context, _ none) (f nodeapi.UpgradeFact
 }
 
 // upgrade lets the updater trust the operator's root for one bundle, unless the node has a trust of its own.
-func (s Server) upgrade(ctx context.Context, body *bufio.Reader) error {
+func (s Server) upgrade(ctx context.Context, body *bufio.Reader, isOperator bool) error {
 	facts, err := s.upgradeFacts(ctx, none{})
 	if err != nil {
 		return err
@@ -110,6 +113,9 @@ func (s Server) upgrade(ctx context.Context, body *bufio.Reader) error {
 	}
 	if err != nil {
 		return fmt.Errorf("cannot read the request: %w", err)
+	}
+	if order.Force && !isOperator {
+		return errors.New("only an operator may force a reboot")
 	}
 	uploads := s.Root.Path(uploadsDir)
 	if err := os.MkdirAll(uploads, 0o700); err != nil {
@@ -135,9 +141,7 @@ func (s Server) upgrade(ctx context.Context, body *bufio.Reader) error {
 
 func (s Server) applyUpload(ctx context.Context, dir string, order nodeapi.UpgradeOrder, bundle io.Reader) error {
 	command := control.Command{Verb: "apply", Bundle: dir + "/bundle", Root: dir + "/root.json"}
-	if order.Now {
-		command.Reboot = "now"
-	}
+	command.Reboot, command.IsRepair = urgency(order.Now, order.Force), order.IsRepair
 	for name, content := range map[string]io.Reader{command.Bundle: bundle, command.Root: bytes.NewReader(order.Root)} {
 		if err := storeUpload(name, content); err != nil {
 			return fmt.Errorf("cannot store the bundle: %w", err)

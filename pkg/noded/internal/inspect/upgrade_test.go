@@ -152,3 +152,43 @@ func TestTheBundleStaysIfTheUpdaterDiesBeforeItResponds(t *testing.T) {
 		require.Len(t, kept, 1)
 	}
 }
+
+func TestOnlyAnOperatorForcesAnUpgrade(t *testing.T) {
+	f := newFixture(t, "")
+	require.NoError(t, os.MkdirAll(f.root.Path("/proc"), 0o755))
+	require.NoError(t, os.WriteFile(f.root.Path("/proc/cmdline"), nil, 0o644))
+	require.NoError(t, os.MkdirAll(filepath.Dir(f.root.Path(control.Socket)), 0o755))
+	listener, err := net.Listen("unix", f.root.Path(control.Socket))
+	require.NoError(t, err)
+	t.Cleanup(func() { _ = listener.Close() })
+	commands := make(chan control.Command, 1)
+	go func() {
+		_ = http.Serve(listener, http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+			var command control.Command
+			if json.NewDecoder(r.Body).Decode(&command) == nil {
+				commands <- command
+			}
+			_, _ = io.WriteString(w, "{}")
+		}))
+	}()
+	post := func(role layout.Role, path, body string) int {
+		client := http.Client{Transport: &http.Transport{TLSClientConfig: f.ClientTLS(f.Issue("dana", "id-of-dana", role))}}
+		response, err := client.Post(f.url+path, "", strings.NewReader(body))
+		require.NoError(t, err)
+		require.NoError(t, response.Body.Close())
+		return response.StatusCode
+	}
+	const forced, rollback = "{\"force\":true}\ngood", "/v1/upgrade/command?verb=rollback&force=true"
+	require.Equal(t, http.StatusConflict, post(layout.Upgrader, "/v1/upgrade", forced))
+	require.Equal(t, http.StatusForbidden, post(layout.Upgrader, rollback, ""))
+	require.Empty(t, commands)
+
+	require.Equal(t, http.StatusOK, post(layout.Operator, "/v1/upgrade", forced))
+	require.Equal(t, "force", (<-commands).Reboot)
+	require.Equal(t, http.StatusOK, post(layout.Operator, rollback, ""))
+	require.Equal(t, "force", (<-commands).Reboot)
+	require.Equal(t, http.StatusOK, post(layout.Upgrader, "/v1/upgrade", "{\"now\":true,\"repair\":true}\ngood"))
+	command := <-commands
+	require.Equal(t, "now", command.Reboot)
+	require.True(t, command.IsRepair)
+}
