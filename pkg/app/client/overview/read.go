@@ -54,15 +54,15 @@ func read(ctx context.Context, store *clientv3.Client, quorum bool, options ...c
 		return Cluster{}, fmt.Errorf("cannot read the store's status: %w", err)
 	}
 	f := facts{quorum: quorum, entries: entries, members: members.Members, leader: status.Leader, errors: status.Errors}
-	f.orders, err = readAll(ctx, store, drains, options)
+	f.orders, err = readAll(ctx, store, registry.Drains, options)
 	if err != nil {
 		return Cluster{}, err
 	}
-	f.lastSeen, err = readAll(ctx, store, lastSeen, options)
+	f.lastSeen, err = readAll(ctx, store, registry.LastSeen, options)
 	if err != nil {
 		return Cluster{}, err
 	}
-	f.lastVersions, err = readAll(ctx, store, lastVersions, options)
+	f.lastVersions, err = readAll(ctx, store, registry.LastVersions, options)
 	if err != nil {
 		return Cluster{}, err
 	}
