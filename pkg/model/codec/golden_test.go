@@ -14,15 +14,18 @@ import (
 )
 
 // Each file testdata/RELEASE/KIND-NAME.json has the bytes that the code of that release has written. Never change one.
+// In a file KIND-filled.json, the fields have made-up values, so that the empty ones are covered too.
 
 // rewriters read and write a value of each kind. A node's record is internal to the helper, whose package state tests it.
 var rewriters = map[string]func([]byte) ([]byte, error){
 	"assignment": rewrite[project.Assignment],
 	"group":      rewrite[rollout.Group],
 	"manifest":   rewrite[project.Manifest],
+	"pause":      rewrite[rollout.Pause],
 	"progress":   rewrite[rollout.Progress],
 	"rollout":    rewrite[rollout.Rollout],
 	"service":    rewrite[project.Service],
+	"terms":      rewrite[project.Terms],
 }
 
 func rewrite[T any](stored []byte) ([]byte, error) {
