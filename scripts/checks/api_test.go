@@ -34,7 +34,7 @@ func TestReleasedExamples(t *testing.T) {
 	require.NoError(t, err)
 	var dirs []string
 	overlay := struct{ Replace map[string]string }{map[string]string{}}
-	for _, cell := range regexp.MustCompile("(?m)^\\| (`[^|]*)").FindAllStringSubmatch(releasedFile(t, previous, "docs/library.md"), -1) {
+	for _, cell := range regexp.MustCompile("(?m)^\\| (`[^|]*)").FindAllStringSubmatch(releasedFile(t, previous, "docs/development/go-library.md"), -1) {
 		for _, name := range spans(cell[1]) {
 			file, copied := "pkg/"+name+"/example_test.go", filepath.Join(t.TempDir(), "example_test.go")
 			require.NoError(t, os.WriteFile(copied, []byte(releasedFile(t, previous, file)), 0o644))

@@ -11,10 +11,12 @@ import (
 	"testing"
 
 	"github.com/stretchr/testify/require"
+
+	"github.com/corebox-os/corebox/pkg/base/version"
 )
 
 // fallbackRelease is the release that a node can fall back to.
-const fallbackRelease = "0.9.0"
+const fallbackRelease = version.Previous
 
 // programsOf returns a directory with the programs of a release.
 func programsOf(t *testing.T, version string) string {

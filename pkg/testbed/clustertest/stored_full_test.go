@@ -23,9 +23,10 @@ func stored(n *node) (all string) {
 	return all + n.MustRun("nodectl", "group", "show", "base")
 }
 
-func TestWhatRelease030StoredOpensWhole(t *testing.T) { checkStored(t, "0.3.0") }
-func TestWhatRelease080StoredOpensWhole(t *testing.T) { checkStored(t, "0.8.0") }
-func TestWhatRelease090StoredOpensWhole(t *testing.T) { checkStored(t, "0.9.0") }
+func TestWhatRelease030StoredOpensWhole(t *testing.T)  { checkStored(t, "0.3.0") }
+func TestWhatRelease080StoredOpensWhole(t *testing.T)  { checkStored(t, "0.8.0") }
+func TestWhatRelease090StoredOpensWhole(t *testing.T)  { checkStored(t, "0.9.0") }
+func TestWhatRelease0100StoredOpensWhole(t *testing.T) { checkStored(t, "0.10.0") }
 
 // checkStored upgrades a replica and a watcher. From previousRelease it does so one after the other, and rolls both back.
 func checkStored(t *testing.T, release string) {

@@ -21,7 +21,7 @@ import (
 )
 
 // previousRelease is the one that a cluster can be mixed with.
-const previousRelease = "0.9.0"
+const previousRelease = version.Previous
 
 // earlierPrograms returns a directory for Node.Programs.
 func earlierPrograms(t *testing.T, earlierVersion string) string {

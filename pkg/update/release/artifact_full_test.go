@@ -13,6 +13,8 @@ import (
 
 	"github.com/google/go-containerregistry/pkg/registry"
 	"github.com/stretchr/testify/require"
+
+	"github.com/corebox-os/corebox/pkg/base/version"
 )
 
 func manyDownloads(t *testing.T, version string) string {
@@ -25,12 +27,12 @@ func manyDownloads(t *testing.T, version string) string {
 }
 
 // The earlier release reads a channel with the code of its nodes.
-func TestRelease090SharesALargeChannelInARegistry(t *testing.T) {
+func TestThePreviousReleaseSharesALargeChannelInARegistry(t *testing.T) {
 	server := httptest.NewServer(registry.New(registry.Logger(log.New(io.Discard, "", 0))))
 	t.Cleanup(server.Close)
 	location := "oci+" + server.URL + "/corebox/updates"
 	r := &Repository{Dir: t.TempDir(), Keys: NewKeys(t.TempDir(), "secret"), Guarded: true}
-	old := releasedTool(t, "0.9.0", r)
+	old := releasedTool(t, version.Previous, r)
 	old(true, "", "init", "--repo", location, "--root-keys", "1")
 	rootFile := r.besideKeys(RootFile)
 	root, err := os.ReadFile(rootFile)
@@ -48,9 +50,8 @@ func TestRelease090SharesALargeChannelInARegistry(t *testing.T) {
 	}))
 	verify(2)
 
-	// A mirror takes the metadata and every payload, and then stops at a download that its manifest does not list.
 	copied := filepath.Join(t.TempDir(), "copy")
-	old(false, `corebox-[12]\.[0-9]+`, "mirror", "--root", rootFile, location, copied)
+	old(true, "", "mirror", "--root", rootFile, location, copied)
 	payloads, err := filepath.Glob(copied + "/targets/*/*.payload")
 	require.NoError(t, err)
 	require.Len(t, payloads, 3)

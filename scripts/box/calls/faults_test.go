@@ -16,6 +16,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/corebox-os/corebox/pkg/base/version"
 	"github.com/corebox-os/corebox/scripts/internal/sequence"
 )
 
@@ -134,7 +135,7 @@ func (h *faultyHost) replace(signal syscall.Signal, program string) error {
 }
 
 func (h *faultyHost) fallBack() error {
-	released, err := exec.Command("../../released", "binary", "0.9.0").Output()
+	released, err := exec.Command("../../released", "binary", version.Previous).Output()
 	require.NoError(h.t, err)
 	own := h.command[0]
 	if err := h.replace(syscall.SIGKILL, strings.TrimSpace(string(released))+"/corebox"); err != nil {

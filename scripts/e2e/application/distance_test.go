@@ -13,6 +13,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/corebox-os/corebox/pkg/base/version"
 	"github.com/corebox-os/corebox/pkg/testbed/need"
 	"github.com/corebox-os/corebox/scripts/internal/sequence"
 )
@@ -21,10 +22,10 @@ func TestRoundTripsToThreeReplicas(t *testing.T) {
 	newDistantOperator(t, "", 3).checkRoundTrips(20)
 }
 
-// TestALinkToRelease090 has new commands reach a node of that release, and the reverse.
-func TestALinkToRelease090(t *testing.T) {
+// TestALinkToThePreviousRelease has new commands reach a node of that release, and the reverse.
+func TestALinkToThePreviousRelease(t *testing.T) {
 	current := need.Build(t)
-	t.Setenv("COREBOX_TEST_RELEASE", "0.9.0")
+	t.Setenv("COREBOX_TEST_RELEASE", version.Previous)
 	released := sequence.Build(t)
 	for name, builds := range map[string][2]string{"its node": {released, current}, "its client": {current, released}} {
 		t.Run(name, func(t *testing.T) {

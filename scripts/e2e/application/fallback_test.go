@@ -10,6 +10,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/corebox-os/corebox/pkg/base/version"
 	"github.com/corebox-os/corebox/scripts/internal/lab"
 	"github.com/corebox-os/corebox/scripts/internal/sequence"
 )
@@ -18,7 +19,7 @@ import (
 // witness checks that the database never runs twice, and loses no record.
 func TestAFallbackInTheMiddleOfAMove(t *testing.T) {
 	o := newOperator(lab.New(t), sequence.Build(t), "10s")
-	t.Setenv("COREBOX_TEST_RELEASE", "0.9.0")
+	t.Setenv("COREBOX_TEST_RELEASE", version.Previous)
 	released := sequence.Build(t) + "/corebox"
 	source, target, third := o.Nodes[0], o.Nodes[1], o.Nodes[2]
 	o.Write(o.Dir+"/shop/compose.yaml", o.Read("testdata/deploy.yaml"))

@@ -16,6 +16,7 @@ import (
 	"github.com/vishvananda/netlink"
 
 	"github.com/corebox-os/corebox/pkg/base/tty"
+	"github.com/corebox-os/corebox/pkg/base/version"
 	"github.com/corebox-os/corebox/pkg/testbed/need"
 	"github.com/corebox-os/corebox/scripts/internal/lab"
 )
@@ -46,7 +47,7 @@ type builder struct {
 // and its engine also stands in for the workstation's.
 func TestBuiltImagesCrossTheLinkOnce(t *testing.T) {
 	b := &builder{operator: &operator{binary: need.Build(t) + "/corebox", site: newSite(lab.New(t))}}
-	released := strings.TrimSpace(b.Host(b.Source+"/scripts/released", "binary", "0.9.0")) + "/corebox"
+	released := strings.TrimSpace(b.Host(b.Source+"/scripts/released", "binary", version.Previous)) + "/corebox"
 	for range 4 {
 		b.addNode()
 	}
@@ -105,7 +106,7 @@ func TestBuiltImagesCrossTheLinkOnce(t *testing.T) {
 		b.Check(errors.Join(<-showing, screen.Close()))
 		require.Regexp(b.T, `copying \[[ =]+\] \S+ of 2\.0M\r\x1b\[K`, shown.String())
 	})
-	b.Step("the node falls back to release 0.9.0", func() {
+	b.Step("the node falls back to the previous release", func() {
 		b.Host("cp", released, runner.Dir+"/var/corebox")
 		runner.Run(`mount --bind /var/corebox "$(realpath /usr/bin/noded)"; systemctl restart boxd kvd noded`)
 		runner.Await("", "docker rm -f shop-web-1; docker system prune -af")
@@ -116,7 +117,7 @@ func TestBuiltImagesCrossTheLinkOnce(t *testing.T) {
 		b.change(runner)
 		b.change(nil)
 	})
-	b.Step("a client of release 0.9.0 builds on a node of this one", func() {
+	b.Step("a client of the previous release builds on a node of this one", func() {
 		b.binary = released
 		b.change(watcher)
 	})

@@ -13,6 +13,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/corebox-os/corebox/pkg/app/client/facts"
+	"github.com/corebox-os/corebox/pkg/base/version"
 	"github.com/corebox-os/corebox/scripts/internal/lab"
 	"github.com/corebox-os/corebox/scripts/internal/sequence"
 )
@@ -62,13 +63,13 @@ services:
 volumes: {data: {}, uploads: {}}
 `
 
-// TestTheBackupsOfRelease070 replaces the programs under an application, first by this version's and then by those of 0.9.0,
+// TestTheBackupsOfRelease070 replaces the programs under an application, first by this version's and then by those of version.Previous,
 // without the reboots of a real update and fallback. The workstation always has the release of the node.
 func TestTheBackupsOfRelease070(t *testing.T) {
 	t.Setenv("COREBOX_TEST_RELEASE", "0.7.0")
 	o := newPlainOperator(t, 1)
 	n, dir := o.Nodes[0], o.Dir+"/shop"
-	t.Setenv("COREBOX_TEST_RELEASE", "0.9.0")
+	t.Setenv("COREBOX_TEST_RELEASE", version.Previous)
 	previous, current := sequence.Build(t)+"/corebox", o.Source+"/build/corebox"
 	o.pushRestic()
 	o.pushPostgresVersion(17)
@@ -124,7 +125,7 @@ func TestTheBackupsOfRelease070(t *testing.T) {
 		o.appctl(dir, "restore", "--snapshot", second, "--yes")
 		requireData("second")
 	})
-	o.Step("release 0.9.0 runs the application, and restores that backup", func() {
+	o.Step("the previous release runs the application, and restores that backup", func() {
 		write("third")
 		changeTo(previous, "previous")
 		requireData("third")
@@ -135,8 +136,9 @@ func TestTheBackupsOfRelease070(t *testing.T) {
 	})
 }
 
-func TestRecoverAClusterOfRelease080(t *testing.T) { recoverAClusterOf(t, "0.8.0") }
-func TestRecoverAClusterOfRelease090(t *testing.T) { recoverAClusterOf(t, "0.9.0") }
+func TestRecoverAClusterOfRelease080(t *testing.T)  { recoverAClusterOf(t, "0.8.0") }
+func TestRecoverAClusterOfRelease090(t *testing.T)  { recoverAClusterOf(t, "0.9.0") }
+func TestRecoverAClusterOfRelease0100(t *testing.T) { recoverAClusterOf(t, "0.10.0") }
 
 // recoverAClusterOf has two labs, one after the other. Only the destination and the applications' image
 // outlast the first, so restic's tag has another digest.

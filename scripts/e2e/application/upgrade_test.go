@@ -16,6 +16,7 @@ import (
 	v1 "github.com/google/go-containerregistry/pkg/v1"
 	"github.com/stretchr/testify/require"
 
+	"github.com/corebox-os/corebox/pkg/base/version"
 	"github.com/corebox-os/corebox/pkg/testbed/need"
 	"github.com/corebox-os/corebox/pkg/update/bootdisk/disktest"
 	"github.com/corebox-os/corebox/scripts/internal/lab"
@@ -165,14 +166,14 @@ func TestUpgradeOfTwoNodes(t *testing.T) {
 }
 
 func TestUpgradeOfARelease(t *testing.T) {
-	t.Setenv("COREBOX_TEST_RELEASE", "0.9.0")
+	t.Setenv("COREBOX_TEST_RELEASE", version.Previous)
 	o := newSmallSite(t, 1, sequence.Build(t), "allow tcp 22,8080\n")
 	require.Contains(t, o.setWeb("httpd -f", 8080), "<nil>")
 	o.upgradeAndFallBack()
 }
 
 func TestUpgradeRefusesAnOlderRelease(t *testing.T) {
-	t.Setenv("COREBOX_TEST_RELEASE", "0.8.0")
+	t.Setenv("COREBOX_TEST_RELEASE", "0.9.0")
 	o := newSmallSite(t, 1, sequence.Build(t), "allow tcp 22\n")
-	o.upgradeTo("2", "nothing was changed: .*by way of 0.9.0.*exit status 1")
+	o.upgradeTo("2", "nothing was changed: .*by way of 0.10.0.*exit status 1")
 }

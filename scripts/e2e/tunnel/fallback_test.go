@@ -5,6 +5,7 @@ package tunnel
 import (
 	"testing"
 
+	"github.com/corebox-os/corebox/pkg/base/version"
 	"github.com/corebox-os/corebox/scripts/internal/lab"
 	"github.com/corebox-os/corebox/scripts/internal/sequence"
 )
@@ -13,7 +14,7 @@ import (
 // file and the key of before. TestClusterUpgradesInTheTunnel in scripts/e2e/vm has a real fallback.
 func TestAFallbackAndTheWayBack(t *testing.T) {
 	w := newWorld(t).(*world)
-	t.Setenv("COREBOX_TEST_RELEASE", "0.9.0")
+	t.Setenv("COREBOX_TEST_RELEASE", version.Previous)
 	first, second := w.Nodes[0], w.Nodes[1]
 	w.Host("cp", sequence.Build(t)+"/corebox", second.Dir+"/var/corebox")
 	w.Check(w.Do("join node2"))

@@ -33,7 +33,7 @@ const (
 	upgradeNow = "nodectl upgrade --now --timeout 20m "
 )
 
-// TestAClusterUpgradesTwice takes three VMs from version.Previous to this release, for which the workstation drives.
+// TestAClusterUpgradesTwice takes three VMs from version.Previous to this release. Replicas of both releases drive that.
 // It then hands over the next release, and takes the workstation away. A client writes to all nodes throughout.
 func TestAClusterUpgradesTwice(t *testing.T) {
 	const next, commit = "100", "0123456789abcdef0123456789abcdef01234567"
@@ -69,13 +69,8 @@ func TestAClusterUpgradesTwice(t *testing.T) {
 	writer.check()
 	say("the cluster runs " + version.Previous)
 
-	// The command leaves out a node that was too slow to respond, and then asks to be repeated.
-	w.write("upgrade", upgradeNow+"--image this/slot --from previous/slot 2>&1 || echo the command has failed\n")
-	w.expect(`for try in 1 2 3 4; do
-			sh upgrade | while read -r line; do echo "$(date +%T) $line"; done | tee log
-			grep -q 'repeat this command for the nodes' log || break
-		done
-		! grep 'the command has failed\|repeat this command for the nodes' log`, "has to keep running.*<nil>")
+	w.expect(upgradeNow+"--image this/slot --from previous/slot --no-wait", "goes on without this command.*<nil>")
+	writer.followUpgrade(say)
 	v.checkRelease(strings.TrimSpace(string(current)))
 	writer.check()
 	say("the cluster runs this release")

@@ -16,6 +16,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/corebox-os/corebox/pkg/base/version"
 	"github.com/corebox-os/corebox/scripts/vm"
 )
 
@@ -64,11 +65,11 @@ func (w *workstation) makeUpgrade(variables ...string) string {
 	return output.String()
 }
 
-// TestMakeUpgradeFrom090 starts with a workstation and a node of that release, and a site under HTTPS. Nothing is a
+// TestMakeUpgradeFromThePreviousRelease starts with a workstation and a node of that release, and a site under HTTPS. Nothing is a
 // stand-in but the vulnerability database and the CA, which runs in the guest.
-func TestMakeUpgradeFrom090(t *testing.T) {
+func TestMakeUpgradeFromThePreviousRelease(t *testing.T) {
 	w, checkout := newEmptyWorkstation(t), filepath.Dir(build)
-	command(t, exec.Command("sh", "-ec", `cd "$0"; make -C "$(scripts/released binary 0.9.0)/.." -o build install PREFIX="$1"`+cloneWithOldPins, checkout, w.home))
+	command(t, exec.Command("sh", "-ec", `cd "$0"; make -C "$(scripts/released binary "$2")/.." -o build install PREFIX="$1"`+cloneWithOldPins, checkout, w.home, version.Previous))
 	w.writeVulnerabilities()
 	files := httpsFiles(t)
 	w.expect("qemu-img convert -O raw share/corebox/corebox.qcow2 disk.raw", "<nil>")
@@ -81,14 +82,14 @@ func TestMakeUpgradeFrom090(t *testing.T) {
 	}
 	w.write("https.tar", string(files))
 	w.expect("ssh core@server tar -x <https.tar", "<nil>")
-	onNode("sudo env VALIDITY=7776000 sh https.sh prepare </dev/null; sudo sh https.sh first_deploys </dev/null; grep ^VERSION_ID /etc/os-release", "=0.9.0")
+	onNode("sudo env VALIDITY=7776000 sh https.sh prepare </dev/null; sudo sh https.sh first_deploys </dev/null; grep ^VERSION_ID /etc/os-release", "="+version.Previous)
 	// The CA does not come back after the reboot, so only the stored certificate can pass.
 	serves := awaiting("curl -sf --cacert root.pem https://shop.test") + "; echo"
 	onNode(serves, "s1 for 127.0.0.1")
 	w.expect("nodectl context add site ssh://core@server; nodectl context use site", "<nil>")
 
 	output := w.makeUpgrade("PULL=yes")
-	require.Regexp(t, `(?s)linux-image-amd64 \S+ -> .*It has booted.*Installing.*GO-2000-0001.*: runs 0\.8\.0, and gets 99\.0\.\d{14}\n.*: runs 99\.0\.\d{14}\n`, output)
+	require.Regexp(t, `(?s)linux-image-amd64 \S+ -> .*It has booted.*Installing.*GO-2000-0001.*: runs `+regexp.QuoteMeta(version.Previous)+`, and gets 99\.0\.\d{14}\n.*: runs 99\.0\.\d{14}\n`, output)
 	require.NotContains(t, output, "GO-2000-0002")
 	kernel := regexp.MustCompile(`linux-image-amd64 \S+ -> ([0-9.]+)`).FindStringSubmatch(output)[1]
 	onNode("uname -r", regexp.QuoteMeta(kernel)+`\S+`)

@@ -5,14 +5,15 @@ package vm_test
 import (
 	"testing"
 
+	"github.com/corebox-os/corebox/pkg/base/version"
 	"github.com/corebox-os/corebox/scripts/update/lab"
 )
 
-// TestRelease090UpdatesItself has a node of that release, with a cluster, a changed /etc and a container,
+// TestThePreviousReleaseUpdatesItself has a node of that release, with a cluster, a changed /etc and a container,
 // take this version from its repository by a delta, and then roll back.
-func TestRelease090UpdatesItself(t *testing.T) {
+func TestThePreviousReleaseUpdatesItself(t *testing.T) {
 	t.Parallel()
-	const earlier, later = "0.9.0", "1.0"
+	const earlier, later = version.Previous, "1.0"
 	l := lab.New(t, "../../..")
 	n := l.Start(l.ReleasedDisk(earlier))
 	t.Log(l.Add(later, earlier, nil))

@@ -16,6 +16,7 @@ import (
 	"github.com/stretchr/testify/require"
 	"golang.zx2c4.com/wireguard/wgctrl/wgtypes"
 
+	"github.com/corebox-os/corebox/pkg/base/version"
 	"github.com/corebox-os/corebox/scripts/update/lab"
 	"github.com/corebox-os/corebox/scripts/vm"
 )
@@ -129,7 +130,7 @@ func (p *cabledPair) restart(i int, command, version string) {
 
 // TestClusterUpgradesInTheTunnel has the kernel's WireGuard, the real order of a boot, and a real fallback.
 func TestClusterUpgradesInTheTunnel(t *testing.T) {
-	const earlier, later = "0.9.0", "1.0"
+	const earlier, later = version.Previous, "1.0"
 	l := lab.New(t, "../../..")
 	image := l.ReleasedDisk(earlier)
 	l.Add(later, earlier, nil)

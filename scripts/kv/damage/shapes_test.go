@@ -11,6 +11,8 @@ import (
 	"strings"
 
 	"github.com/stretchr/testify/require"
+
+	"github.com/corebox-os/corebox/pkg/base/version"
 )
 
 // A shape is how a store was set up.
@@ -32,7 +34,7 @@ var (
 )
 
 // earlierRelease is the one that a cluster can be mixed with.
-const earlierRelease = "0.9.0"
+const earlierRelease = version.Previous
 
 func (w *world) earlierProgram() string {
 	dir, err := exec.Command("../../released", "binary", earlierRelease).Output()
