@@ -115,7 +115,7 @@ func (r followingReport) describePolls() string {
 	case r.IsRehearsal:
 		return "off, because this cluster is a rehearsal"
 	case r.Leader == "":
-		return "by no replica; if that lasts, upgrade a replica"
+		return "by no replica"
 	case !r.IsPolled():
 		return r.Leader + " has yet to read the repository"
 	case r.State.Unreadable != "":
