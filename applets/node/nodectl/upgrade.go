@@ -21,6 +21,7 @@ import (
 	"github.com/corebox-os/corebox/pkg/base/cli"
 	"github.com/corebox-os/corebox/pkg/base/openssh"
 	"github.com/corebox-os/corebox/pkg/base/progress"
+	"github.com/corebox-os/corebox/pkg/cluster/keyspace"
 	"github.com/corebox-os/corebox/pkg/cluster/pki"
 	"github.com/corebox-os/corebox/pkg/cluster/registry"
 	"github.com/corebox-os/corebox/pkg/control/rollout"
@@ -44,6 +45,7 @@ func upgradeCommand(c *cli.Call) *ucli.Command {
 			&ucli.GenericFlag{Name: "selector", Aliases: []string{"l"}, Value: new(ctl.AllTerms), Usage: "upgrade only the nodes with these `LABELS`; may be repeated"},
 			&ucli.StringFlag{Name: "host", Usage: "upgrade the node at `ADDRESS`, which is in no cluster, over SSH"},
 			&ucli.BoolFlag{Name: "now", Usage: "reboot outside the nodes' reboot windows too; the lock and the drain still apply"},
+			&ucli.BoolFlag{Name: "force", Usage: "reboot the one --node at once, even if that costs the quorum or cuts a migration short"},
 			&ucli.BoolFlag{Name: "retry", Usage: "try a version again that has failed on a node"},
 			&ucli.BoolFlag{Name: "follow-channel", Usage: "hand the nodes to the channel of the release's publisher, for good"},
 			&ucli.BoolFlag{Name: "lacks-fixes", Hidden: true}, // for `make upgrade`
@@ -66,13 +68,13 @@ func upgradeCommand(c *cli.Call) *ucli.Command {
 // checkUpgradeOptions refuses those that the form of the command would ignore.
 func checkUpgradeOptions(ctx *ucli.Context) error {
 	ofRelease := []string{"image", "repository", "root", "release", "from", "now", "retry", "follow-channel", "commit"}
-	ofNodes := []string{"node", "selector", "host", "dry-run", "timeout"}
+	ofNodes := []string{"node", "selector", "host", "dry-run", "timeout", "force"}
 	for _, form := range [][]string{
 		slices.Concat([]string{"status", "pause", "resume", "rollback", "no-wait"}, ofRelease, ofNodes, upgrades.StrategyOptions()),
 		slices.Concat([]string{"pause", "resume", "rollback", "no-wait"}, ofRelease, ofNodes),
 		slices.Concat([]string{"resume", "rollback"}, ofRelease, ofNodes),
 		slices.Concat([]string{"rollback"}, ofRelease),
-		slices.Concat([]string{"host", "node", "selector", "no-wait", "context"}, upgrades.StrategyOptions()),
+		slices.Concat([]string{"host", "node", "selector", "force", "no-wait", "context"}, upgrades.StrategyOptions()),
 	} {
 		if err := ctl.Exclusive(ctx, form[0], form[1:]...); err != nil {
 			return err
@@ -86,7 +88,7 @@ func checkUpgradeOptions(ctx *ucli.Context) error {
 
 func upgradeOptions(ctx *ucli.Context) (o upgrade.Options, err error) {
 	o.Terms = upgrades.Terms{Nodes: ctx.StringSlice("node"), Now: ctx.Bool("now"), Retry: ctx.Bool("retry"), Timeout: ctx.Duration("timeout"), Commit: ctx.String("commit")}
-	o.DryRun, o.NoWait = ctx.Bool("dry-run"), ctx.Bool("no-wait")
+	o.Force, o.DryRun, o.NoWait = ctx.Bool("force"), ctx.Bool("dry-run"), ctx.Bool("no-wait")
 	o.FollowChannel, o.LacksFixes = ctx.Bool("follow-channel"), ctx.Bool("lacks-fixes")
 	o.Selector, err = rollout.ParseSelector(ctx.String("selector"))
 	if err != nil {
@@ -182,7 +184,7 @@ func withSite(ctx *ucli.Context, use func(upgrade.Site) error) error {
 	return ctl.WithStore(ctx, func(store *clientv3.Client) error {
 		call, cancel := context.WithTimeout(ctx.Context, time.Minute)
 		defer cancel()
-		entries, _, err := registry.List(call, store, clientv3.WithSerializable())
+		entries, _, err := registry.List(call, store, keyspace.Stale())
 		if err != nil {
 			return ctl.ExplainStore(ctx, err)
 		}

@@ -1,7 +1,6 @@
 package rollout
 
 import (
-	"fmt"
 	"slices"
 
 	"github.com/corebox-os/corebox/pkg/model/project"
@@ -13,9 +12,6 @@ import (
 func (d decider) skips(group string, n Node) bool {
 	r := d.Rollouts[group]
 	_, hasFailed := n.failure(group, r)
-	if d.reboots.defers(n.Name) {
-		return true
-	}
 	return d.isHeldBack(group, n) || hasFailed && r.Phase == Rolling
 }
 
@@ -32,22 +28,9 @@ func (d decider) failures(group string) (all []Failure) {
 
 // fatalFailure returns a failed turn that halts a rollout.
 func (d decider) fatalFailure(group string, status Status) (Failure, bool) {
-	failures := d.failures(group)
-	if len(failures) == 0 {
-		return Failure{}, false
-	}
 	current, _ := status.Count()
 	worksNowhere := current == 0 && !status.Busy() && status.Target.Digest != ""
-	failed := nodesOf(failures)
-	if d.tolerates(group, failed) && !worksNowhere {
-		return Failure{}, false
-	}
-	f := failures[0]
-	if at := slices.IndexFunc(failures, func(f Failure) bool { return !d.tolerates(group, []string{f.Node}) }); at >= 0 {
-		f = failures[at]
-	}
-	f.Reason += d.describeBudget(group, failed)
-	return f, true
+	return d.pace(group).blame(d.failures(group), worksNowhere, func(failed []string) bool { return d.tolerates(group, failed) })
 }
 
 func nodesOf(failures []Failure) (names []string) {
@@ -60,23 +43,11 @@ func nodesOf(failures []Failure) (names []string) {
 // tolerates reports whether a rollout goes on although some nodes have failed.
 func (d decider) tolerates(group string, failed []string) bool {
 	r := d.Rollouts[group]
-	if len(failed) > d.budget(group) || slices.ContainsFunc(failed, r.Batch.isCanary) {
+	if !d.pace(group).tolerates(failed) {
 		return false
 	}
 	_, isNeeded := r.Target.Needs(d.Nodes, slices.Concat(failed, r.Target.Strategy.Hold))
 	return !isNeeded
-}
-
-func (d decider) budget(group string) int {
-	return d.Rollouts[group].Target.Strategy.MaxFailures.RoundedDown(d.size(group))
-}
-
-// describeBudget continues the reason of a failure.
-func (d decider) describeBudget(group string, failed []string) string {
-	if budget := d.budget(group); budget > 0 && len(failed) > budget {
-		return fmt.Sprintf("; %d nodes have failed (%s), and only %d may", len(failed), Some(failed), budget)
-	}
-	return ""
 }
 
 // Needs returns a service of a Compose project that only some nodes run. Other services may depend on it, so a rollout cannot go on without those nodes.

@@ -49,7 +49,7 @@ func (d decider) attributed(group string) (all []stage.Ailment) {
 		}
 	}
 	// One node may be down for any reason, and rollouts do not wait for such a node. Several are a pattern.
-	isSuspect := len(down) > 1 || len(down) == 1 && r.Batch.isCanary(down[0].Node)
+	isSuspect := len(down) > 1 || len(down) == 1 && r.Batch.HasCanary(down[0].Node)
 	if isSuspect {
 		all = append(all, down...)
 	}
@@ -83,15 +83,12 @@ func (d decider) troubled(group string, ailments []stage.Ailment) []string {
 func (d decider) ailing(group string) map[string]string {
 	texts := map[string]string{}
 	for _, a := range d.attributed(group) {
-		texts[a.Node] = cmp.Or(d.Rollouts[group].Ailing[a.Node], texts[a.Node], d.describeAilment(a))
+		texts[a.Node] = cmp.Or(d.Rollouts[group].Ailing[a.Node], texts[a.Node], describeAilment(a))
 	}
 	return texts
 }
 
-func (d decider) describeAilment(a stage.Ailment) string {
-	if d.reboots != nil {
-		return fmt.Sprintf("after its health gate: %.*s", maxReason, a.Problem)
-	}
+func describeAilment(a stage.Ailment) string {
 	if a.Service != "" {
 		return fmt.Sprintf("service %s worked before this revision, and now %.*s", a.Service, maxReason, a.Problem)
 	}
@@ -126,6 +123,6 @@ func (d decider) harmed(group string) (Failure, bool) {
 	if len(lasting) == 0 || d.tolerates(group, troubled) {
 		return Failure{}, false
 	}
-	reason := d.describeAilment(lasting[0]) + d.describeBudget(group, troubled)
+	reason := describeAilment(lasting[0]) + d.pace(group).describeBudget(troubled)
 	return Failure{Node: lasting[0].Node, Revision: target.Number, Assignment: project.AssignmentRef{Document: target.Digest}, Reason: reason, Count: 1}, true
 }

@@ -29,7 +29,7 @@ func (d decider) grantStable(p *Progress, n Node, groups []string) bool {
 		}
 		f, hasFailed := r.joiningFailure(name, n)
 		backsOff := hasFailed && n.Age < retryDelay(f.Count)
-		if backsOff || d.admits(name, n, target) || !d.mayStartStable(name, n) {
+		if backsOff || d.admits(name, n, target) || !d.mayStartStable(name, n) || !d.isPermitted(name, n, move.Assignment) {
 			continue
 		}
 		p.Turn = &Turn{Moves: map[string]Move{name: move}, Timeout: r.Stable.Timeout, Settle: r.Stable.Settle}

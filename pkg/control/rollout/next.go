@@ -6,6 +6,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/corebox-os/corebox/pkg/cluster/registry"
 	"github.com/corebox-os/corebox/pkg/control/stage"
 	"github.com/corebox-os/corebox/pkg/model/codec"
 	"github.com/corebox-os/corebox/pkg/model/errcode"
@@ -22,7 +23,7 @@ type Step struct {
 
 // NextKnowing returns what the coordinator has to write, if anything. If bars is not nil, the step is to store them for Step.Node.
 func (s State) NextKnowing(known stage.Known) (step Step, bars project.Bars, due bool) {
-	d := decider{State: s, known: known, plans: map[string]stage.Plan{}, sizes: map[string]int{}, counted: map[string][]stage.Ailment{}}
+	d := decider{State: s, known: known, plans: map[string]stage.Plan{}, sizes: map[string]int{}, counted: map[string][]stage.Ailment{}, waits: map[string]Wait{}}
 	var groups []string
 	for _, name := range slices.Sorted(maps.Keys(s.Groups)) {
 		if len(s.Groups[name].Revisions) == 0 {
@@ -39,13 +40,16 @@ func (s State) NextKnowing(known stage.Known) (step Step, bars project.Bars, due
 			return Step{Node: n.Name}, bars, true
 		}
 	}
-	step, due = d.nextTurn(groups)
+	step, due = d.nextTurn(slices.Clone(groups))
+	if !due {
+		step, due = d.showWaits(groups)
+	}
 	return step, nil, due
 }
 
 // nextTurn returns a write of a node's Progress.
 func (s decider) nextTurn(groups []string) (Step, bool) {
-	busy := map[string][]Node{}
+	busy := map[string][]registry.Labels{}
 	for _, n := range s.Nodes {
 		if n.Progress == nil {
 			continue
@@ -56,25 +60,33 @@ func (s decider) nextTurn(groups []string) (Step, bool) {
 			}
 			for group, move := range p.Turn.Moves {
 				if s.needsSlot(group, n, move.Assignment) {
-					busy[group] = append(busy[group], n)
+					busy[group] = append(busy[group], n.Labels)
 				}
 			}
 		}
 	}
 	groups = slices.DeleteFunc(groups, s.awaitsMigration)
 	groups = slices.DeleteFunc(groups, s.needsLaterRelease)
+	var last Step // for a node that should go after the others
 	for _, n := range s.Nodes {
 		if !n.Online || n.Progress == nil {
 			continue
 		}
 		next, open := *n.Progress, s.openTo(n, groups)
 		granted := s.grantStop(&next, n, open, busy) || s.grant(&next, n, open, busy) || s.grantStable(&next, n, open)
-		if granted {
-			next.Turn.Project, next.Beside = s.projectOf(*next.Turn, n), n.Progress.turns()
+		if !granted {
+			continue
+		}
+		next.Turn.Project, next.Beside = s.projectOf(*next.Turn, n), n.Progress.turns()
+		isNeeded := !next.Turn.Restore && slices.ContainsFunc(slices.Collect(maps.Keys(next.Turn.Moves)), func(group string) bool { return s.isNeeded(group, n) })
+		if !isNeeded {
 			return Step{Node: n.Name, Progress: next}, true
 		}
+		if last.Node == "" {
+			last = Step{Node: n.Name, Progress: next}
+		}
 	}
-	return Step{}, false
+	return last, last.Node != ""
 }
 
 // needsLaterRelease reports whether a group's target has a setting that this coordinator can neither obey nor ignore.
@@ -95,9 +107,6 @@ func (s decider) advance(name string) (Rollout, bool) {
 	}
 	if repaired, changed := r.repaired(group); changed {
 		return repaired, true
-	}
-	if reopened, changed := s.reopened(name); changed {
-		return reopened, true
 	}
 	isUnderWay := r.Phase == Rolling || r.Phase == Reverting
 	if !isUnderWay || s.needsLaterRelease(name) {
@@ -140,13 +149,13 @@ func (s decider) advance(name string) (Rollout, bool) {
 	tried := r.Target.Digest == "" || r.Target.Digest == r.Stable.Digest ||
 		slices.ContainsFunc(s.Nodes, func(n Node) bool { return n.Progress != nil && n.Progress.Held[name].Document == r.Target.Digest })
 	switch {
-	case status.Busy(), r.Batch.IsCanary, len(s.ailments(name)) > 0, s.reboots.awaitsMore(status):
+	case status.Busy(), r.Batch.IsCanary, len(s.ailments(name)) > 0:
 		return r, false
 	case r.Phase == Reverting:
 		r.Phase = Reverted
 	case tried && !s.awaitsPartners(name):
 		r.Phase, r.Stable, r.History.Written = Done, r.Target, 0
-		r.Batch, r.Ailing = s.reboots.closed(r.Batch), nil
+		r.Batch, r.Ailing = Batch{}, nil
 	default:
 		return r, false
 	}
@@ -226,7 +235,7 @@ func retryDelay(failures int) time.Duration {
 
 // grantStop gives a node a turn that only stops what a group's goal displaces. Outside a rollout
 // a successor may be running already, so that turn waits for no slot and is never reverted.
-func (s decider) grantStop(p *Progress, n Node, groups []string, busy map[string][]Node) bool {
+func (s decider) grantStop(p *Progress, n Node, groups []string, busy map[string][]registry.Labels) bool {
 	for _, name := range groups {
 		ref, needed, due := s.prepare(name, n)
 		if !needed || !due {
@@ -242,6 +251,7 @@ func (s decider) grantStop(p *Progress, n Node, groups []string, busy map[string
 		case failed && f.Assignment == next && n.Age < retryDelay(f.Count):
 		case (r.Phase == Paused || s.isOnPause(name)) && !barred: // no successor has started
 		case r.Phase == Rolling && !barred && s.mustWait(name, n, busy[name]):
+		case !s.isPermitted(name, n, next):
 		default:
 			// It has no settle time, because the other services may suffer until the successor runs.
 			p.Turn = &Turn{Moves: map[string]Move{name: {r.Target.Number, next}}, Timeout: r.Limits().Timeout, Restore: r.Phase != Rolling || barred}
@@ -257,7 +267,7 @@ func (s decider) grantStop(p *Progress, n Node, groups []string, busy map[string
 // document may conflict with them. So a node first replaces all its outdated documents in
 // one turn, and then changes one group at a time, with its partners. A Compose project has files of its own, and
 // shares no turn: the failure of another group would count as its own.
-func (s decider) grant(p *Progress, n Node, groups []string, busy map[string][]Node) bool {
+func (s decider) grant(p *Progress, n Node, groups []string, busy map[string][]registry.Labels) bool {
 	var outdated, behind []string
 	stages := map[string]project.AssignmentRef{}
 	for _, name := range groups {
@@ -278,7 +288,10 @@ func (s decider) grant(p *Progress, n Node, groups []string, busy map[string][]N
 			behind = append(behind, name)
 		}
 	}
-	full := func(name string) bool { return s.mustWait(name, n, busy[name]) && s.needsSlot(name, n, stages[name]) }
+	full := func(name string) bool {
+		lacksSlot := s.mustWait(name, n, busy[name]) && s.needsSlot(name, n, stages[name])
+		return lacksSlot || !s.isPermitted(name, n, stages[name])
+	}
 	chosen := outdated
 	if len(outdated) == 0 {
 		chosen = slices.DeleteFunc(behind, full)

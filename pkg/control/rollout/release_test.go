@@ -11,6 +11,7 @@ import (
 
 	"github.com/corebox-os/corebox/pkg/cluster/registry"
 	"github.com/corebox-os/corebox/pkg/control/stage"
+	"github.com/corebox-os/corebox/pkg/model/permit"
 	"github.com/corebox-os/corebox/pkg/model/project"
 )
 
@@ -22,9 +23,16 @@ type releaseRun struct {
 	random *rand.Rand
 	now    time.Duration
 
+	pools        []pool
 	canaries     []string      // those of the present canary batch
 	healthySince time.Duration // since when they all have arrived, without an ailment
 	hasSoaked    bool
+}
+
+type pool struct {
+	Name    string
+	Members []string
+	Needed  int
 }
 
 func newReleaseRun(t *testing.T, seed uint64) *releaseRun {
@@ -43,7 +51,7 @@ func newReleaseRun(t *testing.T, seed uint64) *releaseRun {
 	for range 5 + pick(5) {
 		r.join()
 	}
-	r.Pools = []Pool{{Name: "quorum", Members: []string{"n0", "n1", "n2"}, Needed: 2}, {Name: "web", Members: []string{"n2", "n3"}, Needed: 1}}
+	r.pools = []pool{{"quorum", []string{"n0", "n1", "n2"}, 2}, {"web", []string{"n2", "n3"}, 1}}
 	return r
 }
 
@@ -64,7 +72,7 @@ func (r *releaseRun) with(c Condition) (names []string) {
 	return names
 }
 
-func (r *releaseRun) working(p Pool) []string {
+func (r *releaseRun) working(p pool) []string {
 	return slices.DeleteFunc(slices.Clone(p.Members), func(name string) bool { return !r.host(name).Online || r.host(name).Condition == Changing })
 }
 
@@ -117,8 +125,16 @@ func (r *releaseRun) step() {
 		r.healthySince = r.now + tick
 	}
 	r.hasSoaked = r.hasSoaked || r.now-r.healthySince >= r.Strategy.Soak
-	for i := range r.Pools {
-		r.Pools[i].Working = r.working(r.Pools[i])
+	r.Permit.Pools = nil
+	for _, p := range r.pools {
+		members := map[string]permit.Health{}
+		for _, name := range p.Members {
+			members[name] = permit.Broken
+		}
+		for _, name := range r.working(p) {
+			members[name] = permit.Working
+		}
+		r.Permit.Pools = append(r.Permit.Pools, permit.Pool{Name: p.Name, IsQuorum: p.Needed > 1, Members: members})
 	}
 	next, wasHalted := r.Advance(), r.Phase == Paused
 	if fmt.Sprint(next.Course) != fmt.Sprint(r.Course) {
@@ -146,7 +162,7 @@ func (r *releaseRun) grant(h *Host) {
 	for _, other := range changing {
 		r.check(r.host(other).Labels[s.ByLabel] == h.Labels[s.ByLabel], "nodes with different values of the label never reboot together")
 	}
-	for _, p := range r.Pools {
+	for _, p := range r.pools {
 		r.check(!slices.Contains(p.Members, h.Name) || len(r.working(p)) >= p.Needed, "a reboot leaves enough of "+p.Name)
 	}
 }

@@ -46,6 +46,7 @@ type decider struct {
 	plans   map[string]stage.Plan      // by group, as far as they were needed
 	sizes   map[string]int             // likewise
 	counted map[string][]stage.Ailment // likewise
+	waits   map[string]Wait            // by group, the first turn that has not got its permit
 }
 
 func (d decider) revision(r Revision) stage.Revision {
@@ -114,8 +115,9 @@ func (d decider) prepare(group string, n Node) (ref project.AssignmentRef, neede
 }
 
 // mustWait reports whether a group has no slot for a node's turn.
-func (d decider) mustWait(group string, n Node, busy []Node) bool {
-	if d.hasSlot(group, n, busy) {
+func (d decider) mustWait(group string, n Node, busy []registry.Labels) bool {
+	limits := pace{Strategy: d.Rollouts[group].Limits().Strategy, size: d.size(group)}
+	if limits.hasSlot(n.Labels, busy) {
 		return false
 	}
 	_, hasHandoff := d.known.Handoffs[group]
@@ -164,10 +166,6 @@ func (d decider) halt(group string, f Failure) Rollout {
 	r := d.Rollouts[group]
 	r.Phase, r.Failure = Reverting, &f
 	r.Batch, r.Ailing = Batch{}, nil
-	if d.reboots != nil { // each way back is another reboot, so an operator decides
-		r.Phase = Paused
-		return r
-	}
 	if r.History.Written != r.Target.Number || d.plan(group).HasGoneBack(d.pausedBefore(group)...) {
 		note, mustPause := d.whatStays(group)
 		f.Reason += note

@@ -17,9 +17,8 @@ const (
 	Waiting  Standing = "waiting" // for a turn
 	Applying Standing = "applying"
 	Failed   Standing = "failed"
-	Offline  Standing = "offline"  // it catches up when it returns
-	HeldBack Standing = "held"     // by an operator
-	Deferred Standing = "deferred" // it cannot reboot into a Release now
+	Offline  Standing = "offline" // it catches up when it returns
+	HeldBack Standing = "held"    // by an operator
 )
 
 // A Member is a node that has a group's config, or should have it.
@@ -91,8 +90,6 @@ func (s State) Status(name string) Status {
 			m.Standing, m.Reason = Failed, f.Reason
 		case !n.Online:
 			m.Standing = Offline
-		case s.reboots.defers(n.Name):
-			m.Standing = Deferred
 		}
 		status.Members = append(status.Members, m)
 	}
@@ -164,6 +161,8 @@ func (s Status) Activity() string {
 		return fmt.Sprintf("paused until 'nodectl group resume %s'", s.Name)
 	case s.PausedPartner != "":
 		return fmt.Sprintf("paused until 'nodectl group resume %s', which is part of the same change", s.PausedPartner)
+	case s.Wait.Node != "":
+		return s.Wait.Node + " waits " + s.Wait.Reason
 	case b.Soaks && len(s.ailingCanaries()) > 0:
 		return "the soak has stopped for a problem on " + Some(s.ailingCanaries())
 	case b.Closes:

@@ -58,7 +58,7 @@ func (d decider) admitsTogether(groups []string, n Node) bool {
 			return false
 		}
 		r := d.Rollouts[group]
-		isCanary = isCanary || r.Batch.isCanary(n.Name)
+		isCanary = isCanary || r.Batch.HasCanary(n.Name)
 		awaitsCanaries = awaitsCanaries || r.Batch.IsCanary
 		hasBatches = hasBatches || r.hasBatches()
 		isInBatch = isInBatch || slices.Contains(r.Batch.Nodes, n.Name)

@@ -1,6 +1,6 @@
 // Package rollout decides how the config of a group reaches its nodes: which node changes
 // next, when a revision is done, and when it halts and is reverted. It has no I/O and no
-// clock; package coordinator stores its values and carries out its steps.
+// clock; package coordinator stores its values and carries out its steps. A Release has the same pace.
 package rollout
 
 import (
@@ -124,6 +124,8 @@ type Rollout struct {
 	Batch Batch `json:"batch,omitzero"`
 	// Ailing has, by node, what has stopped working since Target began to roll out. It is only for readers.
 	Ailing map[string]string `json:"ailing,omitempty"`
+	// Wait is a turn that is due, and has not got its permit. It is only for readers.
+	Wait Wait `json:"wait,omitzero"`
 	// IsTransaction says that the node of Target has begun a project.Transaction for it.
 	IsTransaction bool `json:"transaction,omitempty"`
 	// Outdated has, by digest, the numbers of the earlier revisions that nodes had when Target began. It is only for readers.
@@ -271,10 +273,11 @@ func (p Progress) End(node string, held map[string]project.AssignmentRef, reason
 
 // A Node is a member of the cluster.
 type Node struct {
-	Name     string
-	Labels   registry.Labels
-	Online   bool
-	Progress *Progress // nil until it has reported
+	Name       string
+	Labels     registry.Labels
+	Online     bool
+	HasProblem bool
+	Progress   *Progress // nil until it has reported
 	// Age is how long the coordinator has seen Progress unchanged, by its own clock.
 	Age time.Duration
 }
@@ -285,6 +288,4 @@ type State struct {
 	Rollouts map[string]Rollout
 	Pauses   map[string]Pause
 	Nodes    []Node // sorted by name
-
-	reboots *reboots // nil unless the one group is a Release
 }

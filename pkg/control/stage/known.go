@@ -4,6 +4,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/corebox-os/corebox/pkg/model/permit"
 	"github.com/corebox-os/corebox/pkg/model/project"
 )
 
@@ -19,6 +20,8 @@ type Known struct {
 	// RolloutAges says by group for how long the coordinator has seen its rollout unchanged.
 	RolloutAges map[string]time.Duration
 	Checks      map[string]Checks // by group
+	// Permit returns what the permit of a turn depends on. It is called only for a turn that is due, and may be nil.
+	Permit func() permit.Facts
 }
 
 // Checks says whether the canaries have looked for problems since the time of their soak was over.

@@ -28,6 +28,9 @@ func (r Request) event(c Caller, next Orders) events.Event {
 	if r.Terms.Retry {
 		options = append(options, "--retry")
 	}
+	if r.Terms.Force {
+		options = append(options, "--force")
+	}
 	e := events.Event{Verb: "upgrade --" + string(r.Verb), Target: "upgrades", Result: events.OK, Detail: strings.Join(options, " ")}
 	switch r.Verb {
 	case HandOver:
@@ -52,7 +55,7 @@ func (r Request) event(c Caller, next Orders) events.Event {
 func (r Request) isRepetition(before, after Orders) bool {
 	old, now := before.Upgrades[Release], after.Upgrades[Release]
 	isSameRollout := old.Attempt == now.Attempt && old.Time.Equal(now.Time) // other nodes would have changed the time
-	hasSameTerms := old.Now == now.Now && old.Timeout == now.Timeout && old.Commit == now.Commit && old.Signer == now.Signer
+	hasSameTerms := old.Now == now.Now && old.Force == now.Force && old.Timeout == now.Timeout && old.Commit == now.Commit && old.Signer == now.Signer
 	return r.Verb == HandOver && isSameRollout && hasSameTerms && before.Strategy.Equal(after.Strategy)
 }
 

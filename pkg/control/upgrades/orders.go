@@ -57,6 +57,7 @@ type Terms struct {
 	Selector rollout.Selector `json:"selector,omitempty"`
 	Now      bool             `json:"now,omitempty"`    // outside the reboot windows too
 	Retry    bool             `json:"retry,omitempty"`  // on nodes that have rejected the version
+	Force    bool             `json:"force,omitempty"`  // without the permit, for one node
 	Timeout  time.Duration    `json:"timeout"`          // for each node
 	Commit   string           `json:"commit,omitempty"` // that the release was built from
 }
@@ -98,6 +99,9 @@ func (t Terms) Selects(n registry.Node) bool {
 	isNamed := len(t.Nodes) == 0 || slices.Contains(t.Nodes, n.Name)
 	return isNamed && t.Selector.Matches(n.Facts())
 }
+
+// IsForOneNode reports whether the command has named one node. Who does that wants its reboot, whatever service it takes down.
+func (t Terms) IsForOneNode() bool { return len(t.Nodes) == 1 }
 
 // ImageFor returns the image for a node's platform, which has the same architecture and flavor.
 func (o Order) ImageFor(platform manifest.Platform) (Image, bool) {

@@ -75,6 +75,12 @@ func (s State) After(r Request, c Caller, nodes []registry.Entry, now time.Time)
 	if !c.IsOperator && len(r.Options) > 0 {
 		return Orders{}, fmt.Errorf("cannot choose the strategy: %w", ErrNeedsOperator)
 	}
+	if !c.IsOperator && r.Terms.Force {
+		return Orders{}, fmt.Errorf("cannot force a reboot: %w", ErrNeedsOperator)
+	}
+	if r.Terms.Force && !r.Terms.IsForOneNode() {
+		return Orders{}, errors.New("--force takes one --node, because it may cost the quorum or cut a migration short")
+	}
 	options, err := r.options(nodes)
 	if err != nil {
 		return Orders{}, err
@@ -138,6 +144,7 @@ func (s State) handOver(r Request, c Caller, strategy rollout.Strategy, now time
 		return Order{}, err
 	}
 	last, course := s.Orders.Upgrades[Release], s.CourseOf(Release)
+	r.Terms.Now = r.Terms.Now || r.Terms.Force
 	next := Order{Attempt: s.Orders.Serial + 1, Images: r.Images, Strategy: strategy, Terms: r.Terms, Author: c.Name, Signer: c.ID, Time: now}
 	isSame, hasBundles := last.IsOf(r.Images), len(next.Bundles()) > 0
 	wasGivenUp := last.GoesBack || course.Phase == rollout.Paused
@@ -247,7 +254,7 @@ func (s State) rollBack(next *Orders, r Request, c Caller, now time.Time) error 
 	order := next.Upgrades[name]
 	order.Attempt, order.GoesBack, order.Author, order.Time = next.Serial, true, c.Name, now
 	order.Canaries = nil
-	order.Terms = Terms{Nodes: r.Terms.Nodes, Selector: r.Terms.Selector, Now: true, Timeout: cmp.Or(r.Terms.Timeout, DefaultTimeout)}
+	order.Terms = Terms{Nodes: r.Terms.Nodes, Selector: r.Terms.Selector, Now: true, Force: r.Terms.Force, Timeout: cmp.Or(r.Terms.Timeout, DefaultTimeout)}
 	next.Upgrades[name] = order
 	return nil
 }

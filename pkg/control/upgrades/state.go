@@ -1,12 +1,13 @@
 package upgrades
 
 import (
+	"bytes"
 	"context"
-	"encoding/json"
 	"fmt"
 	"maps"
 	"reflect"
 	"slices"
+	"strings"
 	"time"
 
 	clientv3 "go.etcd.io/etcd/client/v3"
@@ -52,6 +53,7 @@ const (
 	Sending    Step = "sending" // stored BEFORE the request, which the node may have got even if the driver never learns that
 	Accepted   Step = "accepted"
 	Struggling Step = "struggling" // a step of the updater has failed, and the updater repeats it
+	PutOff     Step = "put off"    // the node has said "not now"
 	Settling   Step = "settling"   // the node has passed its health gate, and has yet to report that it works
 )
 
@@ -71,6 +73,8 @@ type Record struct {
 	HasArrived bool `json:"arrived,omitempty"`
 	// IsLost says that an upgrade has given the node up, and that it has not responded since. It may still hold the reboot lock.
 	IsLost bool `json:"lost,omitempty"`
+	// IsOverdue says that it has waited for longer than permit.LongWait.
+	IsOverdue bool `json:"overdue,omitempty"`
 	// Services are the names that it has shared with other nodes in DNS. They stay, so that an instance which is gone is still missed.
 	Services []string `json:"services,omitempty"`
 
@@ -93,7 +97,7 @@ type State struct {
 // NewState returns the state of a cluster that has had no upgrade.
 func NewState() State { return State{Courses: map[string]Course{}, Records: map[string]Record{}} }
 
-// Clone returns a copy that later calls of Put leave alone.
+// Clone returns a copy that later changes of the maps leave alone.
 func (s State) Clone() State {
 	s.Courses, s.Records = maps.Clone(s.Courses), maps.Clone(s.Records)
 	return s
@@ -113,14 +117,6 @@ func (s *State) Bindings() []keyspace.Binding {
 	return []keyspace.Binding{OrdersKey.Into(&s.Orders), Courses.Into(&s.Courses), Records.Into(&s.Records), DriverKey.Into(&s.Driver)}
 }
 
-// Put records a write, or with nil a deletion. A value that cannot be read counts as absent.
-func (s *State) Put(key string, value []byte, revision int64) {
-	keyspace.NewCopy(s.Bindings()...).Put(key, value, revision, len(value) == 0)
-	if key == layout.UpgradeOrders {
-		s.Revision = revision
-	}
-}
-
 // Read needs a quorum, unless an option says otherwise.
 func Read(ctx context.Context, store clientv3.KV, options ...keyspace.Option) (State, error) {
 	var s State
@@ -130,12 +126,6 @@ func Read(ctx context.Context, store clientv3.KV, options ...keyspace.Option) (S
 	}
 	s.Revision = c.Revision(layout.UpgradeOrders)
 	return s, nil
-}
-
-// Encode returns the value of a key.
-func Encode[T Orders | Course | Record | layout.Permits](value T) string {
-	text, _ := json.Marshal(value) // none of these types can fail
-	return string(text)
 }
 
 // CourseOf returns the course of an order's present attempt. It has no phase until the driver has begun.
@@ -161,21 +151,31 @@ func (s State) RecordOf(node string) (Record, bool) {
 	return r, true
 }
 
-// Changes returns the values of the keys in which a later state differs, with "" for a deletion.
-func (s State) Changes(later State) map[string]string {
-	changes := map[string]string{}
-	addChanges(changes, layout.UpgradeCourses, s.Courses, later.Courses)
-	addChanges(changes, layout.UpgradeRecords, s.Records, later.Records)
-	if later.Orders.Serial != s.Orders.Serial {
-		changes[layout.UpgradeOrders] = Encode(later.Orders)
+// Changes returns the writes that lead to a later state. Those of the records come first, and last among them those of the turns.
+// So a course never refers to records that are not there, even if the writes need several transactions.
+func (s State) Changes(later State) []keyspace.Write {
+	isInTurn := func(w keyspace.Write) bool {
+		return later.Records[strings.TrimPrefix(string(w.KeyBytes()), layout.UpgradeRecords)].Standing == Upgrading
 	}
-	return changes
+	var turns, writes []keyspace.Write
+	for _, w := range changes(Records, s.Records, later.Records) {
+		if isInTurn(w) {
+			turns = append(turns, w)
+		} else {
+			writes = append(writes, w)
+		}
+	}
+	writes = slices.Concat(writes, turns, changes(Courses, s.Courses, later.Courses))
+	if later.Orders.Serial != s.Orders.Serial {
+		writes = append(writes, OrdersKey.Put(later.Orders))
+	}
+	return writes
 }
 
-func addChanges[T Course | Record](changes map[string]string, prefix string, before, after map[string]T) {
+func changes[T Course | Record](m keyspace.Map[T], before, after map[string]T) (writes []keyspace.Write) {
 	for name := range before {
 		if _, stays := after[name]; !stays {
-			changes[prefix+name] = ""
+			writes = append(writes, m.At(name).Delete())
 		}
 	}
 	for name, value := range after {
@@ -183,10 +183,11 @@ func addChanges[T Course | Record](changes map[string]string, prefix string, bef
 		if existed && reflect.DeepEqual(old, value) {
 			continue
 		}
-		if text := Encode(value); !existed || text != Encode(old) {
-			changes[prefix+name] = text
+		if w := m.At(name).Put(value); !existed || !bytes.Equal(w.ValueBytes(), m.At(name).Put(old).ValueBytes()) {
+			writes = append(writes, w)
 		}
 	}
+	return writes
 }
 
 // Equal reports whether the store would have the same for both states.

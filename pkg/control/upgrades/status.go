@@ -7,9 +7,12 @@ import (
 	"strings"
 	"time"
 
+	"github.com/corebox-os/corebox/pkg/base/span"
+
 	"github.com/corebox-os/corebox/pkg/control/rollout"
 	"github.com/corebox-os/corebox/pkg/disk/esp"
 	"github.com/corebox-os/corebox/pkg/model/finding"
+	"github.com/corebox-os/corebox/pkg/model/permit"
 )
 
 // Halted is the phase of a Status after a failure.
@@ -233,6 +236,11 @@ func (s State) Findings() (all []finding.Finding) {
 	if s.Orders.IsPaused {
 		warn("pause", "no node gets a new release", 0, finding.Suggest("%s goes on", finding.Nodectl("upgrade", "--resume")))
 	}
+	for _, node := range slices.Sorted(maps.Keys(s.Records)) {
+		if r, isOrdered := s.RecordOf(node); isOrdered && r.IsOverdue {
+			all = append(all, s.longWait(node, r))
+		}
+	}
 	for _, status := range s.Statuses() {
 		name := "to " + status.Version
 		switch {
@@ -249,4 +257,22 @@ func (s State) Findings() (all []finding.Finding) {
 		}
 	}
 	return all
+}
+
+// longWait names the override.
+func (s State) longWait(node string, r Record) finding.Finding {
+	override := finding.Nodectl("upgrade", "--node", node, "--force")
+	switch {
+	case s.Orders.Upgrades[r.Upgrade].GoesBack:
+		override = finding.Nodectl("upgrade", "--rollback", "--node", node, "--force")
+	case IsChannel(r.Upgrade):
+		override = finding.OnNode("updatectl", "reboot", "--force")
+	}
+	remedy := finding.Suggest("%s reboots it all the same", override)
+	if override.Program == "nodectl" {
+		remedy = remedy.Then(finding.Suggest("then repeat the command without those options for the other nodes"))
+	}
+	remedy.Next = finding.Nodectl("upgrade", "--status")
+	cause := fmt.Sprintf("%s has not rebooted for over %s: it %s", node, span.Format(permit.LongWait), r.Text)
+	return finding.Finding{Kind: finding.Upgrade, Subject: finding.Subject{Name: "of " + node}, Cause: cause, Remedy: remedy}
 }

@@ -8,6 +8,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/corebox-os/corebox/pkg/cluster/keyspace"
 	"github.com/corebox-os/corebox/pkg/model/layout"
 )
 
@@ -18,28 +19,37 @@ func golden(t *testing.T, name string) string {
 	return strings.TrimSpace(string(text))
 }
 
+func stateOf(keys map[string]string) State {
+	s := NewState()
+	stored := keyspace.NewCopy(s.Bindings()...)
+	for key, value := range keys {
+		stored.Put(key, []byte(value), 1, false)
+	}
+	return s
+}
+
 func TestWhatIsStoredComesBackUnchanged(t *testing.T) {
 	keys := map[string]string{
 		"/corebox/cluster/upgrade/orders":           golden(t, "orders"),
 		"/corebox/cluster/upgrade/rollouts/release": golden(t, "course"),
 		"/corebox/cluster/upgrade/nodes/web":        golden(t, "record"),
 	}
-	s := NewState()
-	for key, value := range keys {
-		s.Put(key, []byte(value), 1)
+	s := stateOf(keys)
+	written := map[string]string{}
+	for _, w := range NewState().Changes(s) {
+		written[string(w.KeyBytes())] = string(w.ValueBytes())
 	}
-	require.Equal(t, keys, NewState().Changes(s))
+	require.Equal(t, keys, written)
 	require.Equal(t, "/corebox/cluster/upgrade/permits", layout.RebootPermits)
-	require.Equal(t, golden(t, "permits"), Encode(s.Permits()))
+	require.Equal(t, golden(t, "permits"), string(PermitsKey.Put(s.Permits()).ValueBytes()))
 	require.Contains(t, s.Status(Release).Summary, "halted by a failure on web; 2 is on 0 of 1 nodes; 1 upgrading (web)")
 }
 
 func TestOrdersKeepWhatALaterReleaseHasAdded(t *testing.T) {
 	later := strings.NewReplacer(`"signer":"id"`, `"signer":"id","inOrder":1`, `"paused":true`, `"paused":true,"inOrders":2`).Replace(golden(t, "orders"))
-	s := NewState()
-	s.Put(layout.UpgradeOrders, []byte(later), 1)
+	s := stateOf(map[string]string{layout.UpgradeOrders: later})
 	next, err := s.After(Request{Verb: Resume}, operator, nodes, time.Now())
 	require.NoError(t, err)
-	require.Contains(t, Encode(next), `"inOrder":1`)
-	require.Contains(t, Encode(next), `"inOrders":2`)
+	require.Contains(t, string(OrdersKey.Put(next).ValueBytes()), `"inOrder":1`)
+	require.Contains(t, string(OrdersKey.Put(next).ValueBytes()), `"inOrders":2`)
 }

@@ -2,6 +2,7 @@ package upgrades
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"time"
 
@@ -10,9 +11,7 @@ import (
 	"github.com/corebox-os/corebox/pkg/cluster/events"
 	"github.com/corebox-os/corebox/pkg/cluster/keyspace"
 	"github.com/corebox-os/corebox/pkg/cluster/registry"
-	"github.com/corebox-os/corebox/pkg/control/keys"
 	"github.com/corebox-os/corebox/pkg/model/errcode"
-	"github.com/corebox-os/corebox/pkg/model/layout"
 )
 
 // Submit stores the orders after a request. The store has the role operator. accept may refuse the result.
@@ -40,12 +39,12 @@ func Submit(ctx context.Context, store clientv3.KV, r Request, c Caller, accept 
 		if r.isRepetition(state.Orders, next) {
 			described = events.Quiet(ctx)
 		}
-		reply, err := keys.Commit(described, store, []clientv3.Cmp{keys.Unchanged(layout.UpgradeOrders, state.Revision)}, clientv3.OpPut(layout.UpgradeOrders, Encode(next)))
-		if err != nil {
-			return Orders{}, errcode.NoStore.Mark(fmt.Errorf("cannot store the order: %w", err))
-		}
-		if reply.Succeeded {
+		err = keyspace.Commit(described, store, []keyspace.Condition{OrdersKey.Unchanged(state.Revision)}, OrdersKey.Put(next))
+		switch {
+		case err == nil:
 			return next, nil
+		case !errors.Is(err, keyspace.ErrConflict):
+			return Orders{}, errcode.NoStore.Mark(fmt.Errorf("cannot store the order: %w", err))
 		}
 	}
 }

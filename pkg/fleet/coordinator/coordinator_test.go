@@ -3,6 +3,7 @@ package coordinator
 import (
 	"context"
 	"encoding/json"
+	"errors"
 	"testing"
 	"time"
 
@@ -10,19 +11,47 @@ import (
 	clientv3 "go.etcd.io/etcd/client/v3"
 
 	"github.com/corebox-os/corebox/pkg/app/store/records"
+	"github.com/corebox-os/corebox/pkg/cluster/keyspace"
 	"github.com/corebox-os/corebox/pkg/cluster/storetest"
 	"github.com/corebox-os/corebox/pkg/control/keys"
 	"github.com/corebox-os/corebox/pkg/control/rollout"
+	"github.com/corebox-os/corebox/pkg/control/runner"
 	"github.com/corebox-os/corebox/pkg/model/layout"
 	"github.com/corebox-os/corebox/pkg/model/project"
 )
 
 // coordinator returns one that has read the store, and follows nothing.
 func (f *fleet) coordinator(ctx context.Context) *coordinator {
-	f.put(layout.Coordinator, "test")
-	m, err := records.LoadWith(ctx, f.store, []string{layout.Specs, layout.Locks})
-	require.NoError(f, err)
-	return &coordinator{Cache: m, store: f.store, term: m.Versions[layout.Coordinator].Revision, log: storetest.Quiet()}
+	c := newCoordinator(storetest.Quiet())
+	require.NoError(f, c.Load(ctx, f.store))
+	return c
+}
+
+// work takes a coordinator's steps until it has none, or loses a race.
+func (f *fleet) work(c *coordinator) {
+	for {
+		steps := c.decide(runner.Moment{Now: time.Now()})
+		if len(steps.Writes)+len(steps.Jobs) == 0 || !f.commit(c, steps.Writes) {
+			return
+		}
+		for _, j := range steps.Jobs {
+			outcome, err := j.Run(f.Context(), f.store)
+			require.NoError(f, err)
+			outcome()
+		}
+	}
+}
+
+func (f *fleet) commit(c *coordinator, all []runner.Txn) (isWritten bool) {
+	for _, t := range all {
+		revision, err := keyspace.CommitAt(f.Context(), f.store, t.If, t.Then...)
+		if errors.Is(err, keyspace.ErrConflict) {
+			return false
+		}
+		require.NoError(f, err)
+		c.Note(revision, t.Then...)
+	}
+	return true
 }
 
 func TestANewNameWaitsForTheLockOfANodeThatIsDown(t *testing.T) {
@@ -39,14 +68,12 @@ func TestANewNameWaitsForTheLockOfANodeThatIsDown(t *testing.T) {
 
 	late := f.coordinator(t.Context())
 	f.put(layout.Locks+"shop-old/down/boot", "{}")
-	_, err := late.work(t.Context())
-	require.NoError(t, err)
+	f.work(late)
 	require.Empty(t, late.Bars, "the coordinator has not seen that the node is in the queue")
 	require.Nil(t, late.Progress["up"].Turn)
 
 	c := f.coordinator(t.Context())
-	_, err = c.work(t.Context())
-	require.NoError(t, err)
+	f.work(c)
 	require.Equal(t, project.Bars{"shop": {Held: []string{held.Document}, Stop: []project.AssignmentRef{project.StopAllBut(c.Groups["shop"].Latest().Digest, nil)}}}, c.Bars["down"])
 	require.Zero(t, c.Progress["up"].Turn.Moves["shop"].Assignment.Services)
 }
@@ -64,7 +91,7 @@ func TestAStoppedJobBeginsAnew(t *testing.T) {
 	c.Rollouts["shop"] = rollout.Rollout{Stable: running, Target: stopped}
 	require.Empty(t, c.staleRuns(), "the stop may yet fail")
 	c.Rollouts["shop"] = rollout.Rollout{Stable: stopped, Target: stopped}
-	require.Equal(t, []string{job}, c.staleRuns())
+	require.Equal(t, []string{"shop.mail/n1/last"}, c.staleRuns())
 }
 
 // A fleet is a real store with no running node.

@@ -1,30 +1,26 @@
 package coordinator
 
 import (
-	"cmp"
-	"context"
 	"maps"
 	"slices"
 	"time"
 
-	clientv3 "go.etcd.io/etcd/client/v3"
-
-	"github.com/corebox-os/corebox/pkg/app/store/records"
+	"github.com/corebox-os/corebox/pkg/cluster/keyspace"
 	"github.com/corebox-os/corebox/pkg/control/keys"
 	"github.com/corebox-os/corebox/pkg/control/rollout"
+	"github.com/corebox-os/corebox/pkg/control/runner"
 	"github.com/corebox-os/corebox/pkg/control/stage"
+	"github.com/corebox-os/corebox/pkg/model/baseline"
 	"github.com/corebox-os/corebox/pkg/model/finding"
-	"github.com/corebox-os/corebox/pkg/model/layout"
 )
 
 // This file tells the coordinator what has stopped working during a rollout, from the findings that the nodes report.
 
-// updateBaselines comes BEFORE any turn. It reports whether the store has the baselines that it should have.
-func (c *coordinator) updateBaselines(ctx context.Context) (areStored bool, err error) {
-	var ops []clientv3.Op
+// updateBaselines comes BEFORE any turn.
+func (c *coordinator) updateBaselines() (all []runner.Txn) {
 	for name := range c.Baselines {
 		if c.Rollouts[name].Phase != rollout.Rolling {
-			ops = append(ops, clientv3.OpDelete(layout.Baselines+name))
+			all = append(all, runner.Txn{Then: []keyspace.Write{keys.Baselines.At(name).Delete()}})
 		}
 	}
 	for name, r := range c.Rollouts {
@@ -32,15 +28,10 @@ func (c *coordinator) updateBaselines(ctx context.Context) (areStored bool, err 
 			continue
 		}
 		if next := c.nextBaseline(name); !maps.EqualFunc(next, c.Baselines[name], slices.Equal) {
-			ops = append(ops, clientv3.OpPut(layout.Baselines+name, records.Encode(next)))
+			all = append(all, runner.Txn{Then: []keyspace.Write{keys.Baselines.At(name).Put(next)}})
 		}
 	}
-	for _, op := range ops {
-		if written, err := c.write(ctx, op); !written {
-			return false, err
-		}
-	}
-	return true, nil
+	return all
 }
 
 // broken ends each line of a baseline. That is the format of every release, without the causes, which would make the key of a large cluster too large.
@@ -63,7 +54,7 @@ func (c *coordinator) nextBaseline(group string) keys.Baseline {
 		case !isRecorded:
 			b[node] = now
 		case isConfig, batch.Soaks && batch.HasCanary(node):
-			b[node] = slices.DeleteFunc(slices.Clone(before), func(line string) bool { return !slices.Contains(now, line) })
+			b[node] = baseline.Lasting(before, func(line string) baseline.State { return baseline.Of(!slices.Contains(now, line)) })
 		}
 	}
 	return b
@@ -92,21 +83,11 @@ func brokenOn(group string, isConfig bool, findings []finding.Finding) (lines []
 }
 
 // concerning returns the problems that a group's config may cause. They are of the kinds that a node judges in its turn.
-func concerning(group string, findings []finding.Finding) (all []finding.Finding) {
-	for _, f := range findings {
-		if f.Severity != finding.Problem || f.Application != "" && f.Application != group {
-			continue
-		}
-		switch {
-		case f.Kind.Traits().IsOfConfig:
-			all = append(all, f)
-		case f.Kind == finding.Health:
-			for _, check := range f.Checks {
-				all = append(all, finding.Finding{Kind: finding.HealthCheck, Subject: finding.Subject{Name: check}, Cause: "it fails"})
-			}
-		}
-	}
-	return all
+func concerning(group string, findings []finding.Finding) []finding.Finding {
+	return slices.DeleteFunc(baseline.Problems(findings), func(f finding.Finding) bool {
+		isOfConfig := f.Kind.Traits().IsOfConfig || f.Kind == finding.HealthCheck
+		return !isOfConfig || f.Application != "" && f.Application != group
+	})
 }
 
 // An ailmentID stays the same while the text of a problem changes.
@@ -114,24 +95,25 @@ type ailmentID struct{ group, node, topic string }
 
 // harm has an entry for each group on trial whose nodes have new problems.
 func (c *coordinator) harm(state rollout.State, now time.Time) map[string]stage.Harm {
-	all, idleSince, ailingSince := map[string]stage.Harm{}, map[string]time.Time{}, map[ailmentID]time.Time{}
+	c.idle.Advance(now)
+	c.ailing.Advance(now)
+	all := map[string]stage.Harm{}
 	for name, b := range c.Baselines {
 		ailments := c.ailmentsSince(b, name, c.Rollouts[name].Target)
 		for _, f := range c.problemsSince(b, name) {
-			id := ailmentID{name, f.Node, f.Topic()}
-			ailingSince[id] = cmp.Or(c.ailingSince[id], now)
-			ailments = append(ailments, stage.Ailment{Node: f.Node, Problem: f.Topic() + ": " + f.Error(), IsDown: f.Kind == finding.Down, Age: now.Sub(ailingSince[id])})
+			age := c.ailing.Of(ailmentID{name, f.Node, f.Topic()})
+			ailments = append(ailments, stage.Ailment{Node: f.Node, Problem: f.Topic() + ": " + f.Error(), IsDown: f.Kind == finding.Down, Age: age})
 		}
 		if len(ailments) == 0 {
 			continue
 		}
 		hasServices := slices.ContainsFunc(ailments, func(a stage.Ailment) bool { return a.Service != "" })
+		harm := stage.Harm{Ailments: ailments}
 		if hasServices && len(state.Status(name).With(rollout.Applying)) == 0 {
-			idleSince[name] = cmp.Or(c.idleSince[name], now)
+			harm.Idle = c.idle.Of(name)
 		}
-		all[name] = stage.Harm{Ailments: ailments, Idle: now.Sub(cmp.Or(idleSince[name], now))}
+		all[name] = harm
 	}
-	c.idleSince, c.ailingSince = idleSince, ailingSince
 	return all
 }
 
@@ -147,7 +129,7 @@ func (c *coordinator) problemsSince(b keys.Baseline, group string) (all []findin
 		}
 		for _, f := range concerning(group, c.Live[node].Findings) {
 			mayBeOfTurn := c.Progress[node].Turn != nil && f.Application == ""
-			if !mayBeOfTurn && !slices.Contains(b[node], f.Topic()+broken) {
+			if !mayBeOfTurn && baseline.Excusing(b[node]...).Expects(f.Topic()+broken) {
 				f.Node = node
 				all = append(all, f)
 			}
@@ -164,7 +146,7 @@ func (c *coordinator) ailmentsSince(b keys.Baseline, group string, r rollout.Rev
 			at := slices.IndexFunc(now, func(f finding.Finding) bool {
 				return f.Kind == finding.Workload && f.Application == group && f.Service == s.Name
 			})
-			if at >= 0 && !slices.Contains(b[node], baselineLine(now[at])) {
+			if at >= 0 && baseline.Excusing(b[node]...).Expects(baselineLine(now[at])) {
 				all = append(all, stage.Ailment{Node: node, Service: s.Name, Problem: now[at].Error()})
 			}
 		}

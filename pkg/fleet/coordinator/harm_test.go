@@ -30,8 +30,7 @@ func TestTheNextCoordinatorKnowsWhatWorkedBeforeARollout(t *testing.T) {
 	require.NoError(t, f.setProject(project.Service{Name: "web", Completes: true}))
 	ailments := func() []stage.Ailment {
 		c := f.coordinator(t.Context())
-		_, err := c.work(t.Context())
-		require.NoError(t, err)
+		f.work(c)
 		return c.harm(c.State(), time.Now())["shop"].Ailments
 	}
 	require.Empty(t, ailments())

@@ -24,7 +24,8 @@ func TestPaidDebtsAndTheRecordsOfRemovedNodesAreDeleted(t *testing.T) {
 
 	c := f.coordinator(t.Context())
 	c.Rollouts["wiki"] = rollout.Rollout{Stable: rollout.Revision{Services: []project.Placement{{Name: "db", DataNode: project.DataNode{Node: "lost"}}}}}
-	require.NoError(t, c.sweepPlaces(t.Context()))
+	c.Put(layout.Specs+"wiki", []byte("{}"), 1, false)
+	require.True(t, f.commit(c, c.sweep()))
 
 	after := f.open()
 	require.Equal(t, []string{"shop"}, slices.Collect(maps.Keys(after.Debts)))

@@ -24,8 +24,7 @@ func TestOnlyNewProblemsCountAgainstAConfig(t *testing.T) {
 	problems := func(findings string) (texts []string) {
 		f.put(layout.Live+"n1", `{"compose":8,"findings":[`+findings+`]}`)
 		c := f.coordinator(t.Context())
-		_, err := c.work(t.Context())
-		require.NoError(t, err)
+		f.work(c)
 		for _, a := range c.harm(c.State(), time.Now())["web"].Ailments {
 			texts = append(texts, a.Problem)
 		}

@@ -89,7 +89,7 @@ func (s Sighting) IsTooOld(status *registry.Status) bool {
 	if s.Err != nil || s.Facts.Exemption() != "" {
 		return errors.Is(s.Err, errcode.NotFound)
 	}
-	return !s.Facts.TakesDeltas || status != nil && status.Compose != 0 && status.Compose < project.BaseAbility
+	return !s.Facts.TakesOrders || status != nil && status.Compose != 0 && status.Compose < project.BaseAbility
 }
 
 // An Assessment is where a node is, and what the state machine needs to know of that.
@@ -240,15 +240,12 @@ func AssessReturn(o upgrades.Order, f Facts, hasArrived bool) Assessment {
 	runsIt := hasImage && s.Running.Version == version && !f.HasOtherRoot(image.RootHash)
 	hasEarlier := s.Other.Status == goodSlot && esp.CompareVersions(s.Other.Version, version) < 0
 	isOnTrial := runsIt && s.State == control.Trial
-	byHand := func(verb string) Assessment {
-		return is(upgrades.Refused, rollout.Unable, "runs a release that cannot do this from afar; run 'sudo updatectl %s' on it", verb)
-	}
 	switch isComing := f.IsUpdatingTo(version) && (!f.Publisher || f.isMidway()); {
 	case !runsIt && !isComing:
 		return current(f)
 	case hasArrived:
 		return exempt("it has got %s again since the rollback", version)
-	case isOnTrial && hasEarlier && f.TakesOrders && s.Pin != version:
+	case isOnTrial && hasEarlier && s.Pin != version:
 		return ready()
 	case isOnTrial:
 		return is(upgrades.Waiting, rollout.Later, "is on trial with %s, and keeps the reboot lock until its health gate has decided", version)
@@ -256,19 +253,15 @@ func AssessReturn(o upgrades.Order, f Facts, hasArrived bool) Assessment {
 		return is(upgrades.Waiting, rollout.Later, "is rebooting with the reboot lock, and goes back when it is up")
 	case f.isMidway(), runsIt && isComing:
 		return elsewhere()
-	case !f.TakesOrders && isComing:
-		return byHand("cancel")
 	case isComing:
 		return is(upgrades.Waiting, rollout.Later, "cancelling its update to %s", version)
 	case s.Pin == version:
 		return is(upgrades.Deferred, rollout.Unable, "is pinned to %s, and goes back when the pin is removed", version)
 	case !hasEarlier:
 		return is(upgrades.Refused, rollout.Unable, "cannot go back: its other slot has %s, and no earlier version that has worked", cmp.Or(s.Other.Version, "nothing"))
-	case !f.TakesOrders:
-		return byHand("rollback")
 	}
 	return ready()
 }
 
-// These are bootdisk.Good, bootdisk.Failed and plan.ForLock, which a client for another system cannot import.
-const goodSlot, failedSlot, lockCause = "good", "failed", "lock"
+// These are bootdisk.Good, bootdisk.Failed, plan.ForLock and plan.ForPermit, which a client for another system cannot import.
+const goodSlot, failedSlot, lockCause, permitCause = "good", "failed", "lock", "permit"

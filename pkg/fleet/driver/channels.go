@@ -43,7 +43,7 @@ func (m *member) mayFollowChannel() bool {
 		return false
 	}
 	if m.seen.Err != nil {
-		m.wakeIn(repeatDelay)
+		m.next.WakeIn(repeatDelay)
 		return m.now.Sub(m.seen.At) >= repeatDelay
 	}
 	return m.seen.Mark != markOf(m.Status)

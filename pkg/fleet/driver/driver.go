@@ -1,6 +1,6 @@
 // Package driver carries out the orders of package upgrades: it asks the nodes' updaters, lets package rollout decide whose turn it is,
 // and gives that node its bundle. Slots, verification, the lock, the drain, the health gate and the fallback stay with the updaters.
-// It runs on one replica at a time, and on the workstation for a cluster that cannot run it. See docs/adr/0255-a-release-is-a-rollout.md.
+// It is the controller of one replica at a time, and runs on the workstation for a cluster that cannot run it. See docs/adr/0255-a-release-is-a-rollout.md.
 package driver
 
 import (
@@ -8,12 +8,15 @@ import (
 	"errors"
 	"io"
 	"maps"
-	"sync"
 	"sync/atomic"
 	"time"
 
+	"github.com/corebox-os/corebox/pkg/model/errcode"
+	clientv3 "go.etcd.io/etcd/client/v3"
+
 	"github.com/corebox-os/corebox/pkg/app/client/nodeapi"
 	"github.com/corebox-os/corebox/pkg/cluster/registry"
+	"github.com/corebox-os/corebox/pkg/control/runner"
 	"github.com/corebox-os/corebox/pkg/control/upgrades"
 )
 
@@ -25,16 +28,8 @@ type Updaters interface {
 	Observe(context.Context, registry.Node) (Facts, error)
 	// Apply needs a context with a deadline.
 	Apply(ctx context.Context, n registry.Node, o nodeapi.UpgradeOrder, bundle io.Reader) error
-	Command(ctx context.Context, n registry.Node, verb string) error
+	Command(ctx context.Context, n registry.Node, c nodeapi.UpdaterCommand) error
 }
-
-// A Cluster returns its present View, and a channel that receives when that has changed.
-type Cluster interface {
-	View() (View, <-chan struct{})
-}
-
-// ErrOutdated is for Driver.Save, if the orders have changed meanwhile.
-var ErrOutdated = errors.New("the orders have changed")
 
 // Options are what differs between a replica and a workstation.
 type Options struct {
@@ -42,14 +37,23 @@ type Options struct {
 	StagesEarly bool   // see Assess
 }
 
-// A Driver carries out the orders of one cluster.
+// An Opener returns a bundle for a node.
+type Opener func(ctx context.Context, node string, b upgrades.Bundle) (io.ReadCloser, error)
+
+// A Driver carries out the orders of one cluster. What it remembers besides the store only spares requests and time.
 type Driver struct {
-	Options
-	Cluster  Cluster
-	Updaters Updaters
-	Open     func(ctx context.Context, node string, b upgrades.Bundle) (io.ReadCloser, error)
-	// Save stores what differs, and returns the new State.Revision.
-	Save func(ctx context.Context, before, after upgrades.State) (revision int64, err error)
+	*planner
+	updaters Updaters
+	open     Opener
+	slots    chan struct{}
+	lookBoot map[string]string // by node, its boot when its last look began
+}
+
+// New takes the sightings that the caller has made already, or nil.
+func New(o Options, updaters Updaters, open Opener, sightings map[string]Sighting) *Driver {
+	d := &Driver{planner: newPlanner(o), updaters: updaters, open: open, slots: make(chan struct{}, looksAtOnce), lookBoot: map[string]string{}}
+	maps.Copy(d.sightings, sightings)
+	return d
 }
 
 // Look asks a node once. The result is for a driver whose orders have the serial 0.
@@ -59,156 +63,79 @@ func Look(ctx context.Context, updaters Updaters, n registry.Entry) Sighting {
 	return s
 }
 
-type result struct {
-	node     string
-	sighting Sighting
-}
-
-// A job is a request on its way.
-type job struct {
-	mark string
-	stop context.CancelFunc // nil unless it only looks
-}
-
-type running struct {
-	Driver
-	*planner
-	jobs    map[string]job
-	results chan result
-	slots   chan struct{}
-	workers sync.WaitGroup
-}
-
-// Run returns when ctx ends or Save fails. Sightings that the caller has made already spare the nodes a request.
-func (d Driver) Run(ctx context.Context, state upgrades.State, sightings map[string]Sighting) error {
-	r := &running{Driver: d, planner: newPlanner(d.Options), jobs: map[string]job{}, results: make(chan result), slots: make(chan struct{}, looksAtOnce)}
-	maps.Copy(r.sightings, sightings)
-	defer r.workers.Wait()
-	ctx, stop := context.WithCancel(ctx)
-	defer stop()
-	for ctx.Err() == nil {
-		view, changed := d.Cluster.View()
-		if view.Revision > state.Revision {
-			state.Orders, state.Revision = view.Orders, view.Revision
-			r.lackedBundle = time.Time{}
-		}
-		next := r.plan(state, view, time.Now())
-		revision, err := d.Save(ctx, state, next.state)
-		switch {
-		case errors.Is(err, ErrOutdated): // the view is about to have them
-			r.await(ctx, changed, time.Second)
-			continue
-		case err != nil:
-			return err
-		}
-		isAtRest := next.state.Equal(state)
-		state, state.Revision = next.state, revision
-		r.start(ctx, state, view, next.requests)
-		if isAtRest {
-			r.await(ctx, changed, next.wake)
-		}
-	}
-	return ctx.Err()
-}
-
-// await returns after the next change, with all results that are there.
-func (r *running) await(ctx context.Context, changed <-chan struct{}, wake time.Duration) {
-	var timer <-chan time.Time
-	if wake > 0 {
-		timer = time.After(wake)
-	}
-	select {
-	case <-ctx.Done():
-	case <-changed:
-	case <-timer:
-	case first := <-r.results:
-		r.collect(first)
-	}
-	for {
-		select {
-		case more := <-r.results:
-			r.collect(more)
-		default:
-			return
-		}
-	}
-}
-
-func (r *running) collect(res result) {
-	delete(r.jobs, res.node)
-	if errors.Is(res.sighting.Err, errOvertaken) {
-		delete(r.pending, res.node)
-		return
-	}
-	r.ended(res.node, res.sighting, time.Now())
-}
-
-var errOvertaken = errors.New("the node has come up since")
-
-func (r *running) start(ctx context.Context, state upgrades.State, view View, requests map[string]request) {
+// Decide returns the next state. The caller adds its writes to the steps, because the requests to the nodes come AFTER those.
+func (d *Driver) Decide(now time.Time, state upgrades.State, view View) (upgrades.State, runner.Steps) {
+	next := d.plan(state, view, now)
+	var starts []func()
 	for _, e := range view.Nodes {
 		// A look at a node that was down would take seconds to fail.
-		if j := r.jobs[e.Name]; j.stop != nil && e.Status != nil && j.mark != e.Status.BootID {
-			j.stop()
+		if d.pending[e.Name] == look && e.Status != nil && d.lookBoot[e.Name] != e.Status.BootID {
+			next.Stop = append(next.Stop, e.Name)
 		}
-		q, isAsked := requests[e.Name]
-		if !isAsked {
-			continue
+		if q, isAsked := next.requests[e.Name]; isAsked {
+			next.Jobs = append(next.Jobs, d.job(e, q, next.state, now))
+			starts = append(starts, func() { d.started(e, q, now) })
 		}
-		record := state.Records[e.Name]
-		s := r.started(e, q, state.Orders.Serial, time.Now())
-		limited, end := context.WithCancelCause(ctx)
-		j := job{}
-		if e.Status != nil {
-			j.mark = e.Status.BootID
+	}
+	next.Stored = func() {
+		for _, start := range starts {
+			start()
 		}
-		if q.verb == look {
-			j.stop = func() { end(errOvertaken) }
-		}
-		r.jobs[e.Name] = j
-		isUrgent := record.Standing == upgrades.Upgrading || e.Status == nil // a node that is down would keep its slot for long
-		r.workers.Go(func() {
-			defer end(nil)
-			if !isUrgent {
-				r.slots <- struct{}{}
-			}
-			s := r.carryOut(limited, e.Node, q, state.Orders.Upgrades[record.Upgrade].Timeout, s)
-			if !isUrgent {
-				<-r.slots
-			}
-			select {
-			case r.results <- result{e.Name, s}:
-			case <-ctx.Done():
-			}
-		})
+	}
+	return next.state, next.Steps
+}
+
+func (d *Driver) started(e registry.Entry, q request, now time.Time) {
+	d.pending[e.Name], d.lookBoot[e.Name] = q.verb, ""
+	if e.Status != nil {
+		d.lookBoot[e.Name] = e.Status.BootID
+	}
+	if q.verb != look {
+		d.lastRequests[e.Name] = madeRequest{q.verb, q.bundle.Digest, now}
 	}
 }
 
-func (d Driver) carryOut(ctx context.Context, n registry.Node, q request, timeout time.Duration, s Sighting) Sighting {
-	switch q.verb {
-	case look:
-	case send:
-		s.IsUnsent, s.Refusal = d.deliver(ctx, n, q, timeout)
-	default:
-		s.Refusal = d.Updaters.Command(ctx, n, string(q.verb))
-	}
-	s.Facts, s.Err = d.Updaters.Observe(ctx, n)
-	if s.Err != nil && errors.Is(context.Cause(ctx), errOvertaken) {
-		s.Err = errOvertaken
-	}
-	return s
+func (d *Driver) job(e registry.Entry, q request, state upgrades.State, now time.Time) runner.Job {
+	record := state.Records[e.Name]
+	s := Sighting{At: now, Serial: state.Orders.Serial, Mark: markOf(e.Status), After: q.verb}
+	timeout := state.Orders.Upgrades[record.Upgrade].Timeout
+	isUrgent := record.Standing == upgrades.Upgrading || e.Status == nil // a node that is down would keep its slot for long
+	return runner.Job{Name: e.Name, Run: func(ctx context.Context, _ *clientv3.Client) (runner.Outcome, error) {
+		if !isUrgent {
+			d.slots <- struct{}{}
+			defer func() { <-d.slots }()
+		}
+		switch q.verb {
+		case look:
+		case send:
+			s.IsUnsent, s.Refusal = d.deliver(ctx, e.Node, q, timeout)
+		default:
+			s.Refusal = d.updaters.Command(ctx, e.Node, nodeapi.UpdaterCommand{Verb: string(q.verb), Force: q.order.Force})
+		}
+		s.Facts, s.Err = d.updaters.Observe(ctx, e.Node)
+		isOvertaken := s.Err != nil && errors.Is(context.Cause(ctx), runner.ErrStopped)
+		return func() {
+			delete(d.pending, e.Name)
+			if !isOvertaken {
+				d.sightings[e.Name] = s
+			}
+			if errors.Is(s.Refusal, errcode.NoBundle) {
+				d.lackedBundle, d.lackedAt = time.Now(), s.Serial
+			}
+		}, nil
+	}}
 }
 
-func (d Driver) deliver(ctx context.Context, n registry.Node, q request, timeout time.Duration) (isUnsent bool, err error) {
+func (d *Driver) deliver(ctx context.Context, n registry.Node, q request, timeout time.Duration) (isUnsent bool, err error) {
 	ctx, stop := context.WithTimeout(ctx, timeout)
 	defer stop()
-	bundle, err := d.Open(ctx, n.Name, q.bundle)
+	bundle, err := d.open(ctx, n.Name, q.bundle)
 	if err != nil {
 		return true, err
 	}
 	defer func() { _ = bundle.Close() }() // it was only read
 	counted := &countingReader{Reader: bundle}
-	err = d.Updaters.Apply(ctx, n, q.order, counted)
+	err = d.updaters.Apply(ctx, n, q.order, counted)
 	return err != nil && counted.bytes.Load() < q.bundle.Size, err
 }
 

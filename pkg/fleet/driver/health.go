@@ -1,35 +1,28 @@
 package driver
 
 import (
-	"fmt"
 	"maps"
 	"slices"
 	"strings"
 
-	"github.com/corebox-os/corebox/pkg/app/store/records"
 	"github.com/corebox-os/corebox/pkg/cluster/registry"
-	"github.com/corebox-os/corebox/pkg/control/rollout"
 	"github.com/corebox-os/corebox/pkg/control/stage"
 	"github.com/corebox-os/corebox/pkg/control/upgrades"
+	"github.com/corebox-os/corebox/pkg/model/baseline"
 	"github.com/corebox-os/corebox/pkg/model/finding"
+	"github.com/corebox-os/corebox/pkg/model/permit"
 )
 
 // This file tells the state machine what works: which nodes the store and the services depend on, and what ails the canaries.
 
-// problemsOf returns the texts of a node's problems by topic. One failed health check does not excuse another.
+// problemsOf returns the texts of a node's problems by topic.
 func problemsOf(status *registry.Status) map[string]string {
 	problems := map[string]string{}
 	if status == nil {
 		return problems
 	}
-	for _, f := range status.Findings {
-		switch {
-		case f.Severity != finding.Problem || f.MayPass:
-		case f.Kind == finding.Health:
-			for _, check := range f.Checks {
-				problems[string(finding.HealthCheck)+" "+check] = "it fails"
-			}
-		default:
+	for _, f := range baseline.Problems(status.Findings) {
+		if !f.MayPass {
 			problems[f.Topic()] = f.Error()
 		}
 	}
@@ -41,26 +34,26 @@ func TopicsOf(status *registry.Status) []string { return slices.Sorted(maps.Keys
 
 // forgetRecovered ends the excuse for each earlier problem that the node is seen without. If the problem returns, it is new.
 func (m *member) forgetRecovered() {
-	if m.Status == nil {
+	if m.Status == nil || len(m.record.Problems) == 0 {
 		return
 	}
 	problems := problemsOf(m.Status)
 	// A node that shuts down or starts may lack a problem only because its cause is not running. A check has a result or is hidden.
 	isInTurn := m.record.Standing == upgrades.Upgrading
-	m.record.Problems = slices.DeleteFunc(slices.Clone(m.record.Problems), func(topic string) bool {
-		_, lasts := problems[topic]
+	m.record.Problems = baseline.Lasting(m.record.Problems, func(topic string) baseline.State {
 		kind := finding.New(topic, "").Kind
 		if strings.HasPrefix(topic, string(finding.HealthCheck)+" ") {
 			kind = finding.HealthCheck
-		}
-		if lasts || isInTurn && kind != finding.HealthCheck {
-			return false
 		}
 		leavesOpen := func(f finding.Finding) bool {
 			hides := f.Conceals(finding.Scope{Kind: kind}) || f.Topic() == kind.Traits().HiddenBy
 			return hides || f.Topic() == topic && f.Severity != finding.Warning
 		}
-		return !slices.ContainsFunc(m.Status.Findings, leavesOpen)
+		if isInTurn && kind != finding.HealthCheck || slices.ContainsFunc(m.Status.Findings, leavesOpen) {
+			return baseline.Unknown
+		}
+		_, lasts := problems[topic]
+		return baseline.Of(!lasts)
 	})
 }
 
@@ -78,8 +71,8 @@ func ailmentsOf(members []*member) (all []stage.Ailment) {
 			problems["reboot"] = "it has started again during its soak"
 		}
 		for _, topic := range slices.Sorted(maps.Keys(problems)) {
-			if !slices.Contains(m.record.Problems, topic) {
-				all = append(all, stage.Ailment{Node: m.Name, Problem: topic + ": " + problems[topic], Age: m.age("ailment", m.Name, topic)})
+			if baseline.Excusing(m.record.Problems...).Expects(topic) {
+				all = append(all, stage.Ailment{Node: m.Name, Problem: topic + ": " + problems[topic], Age: m.age("ailment", topic)})
 			}
 		}
 	}
@@ -95,57 +88,27 @@ func (v View) soakChecksOf(node string) map[string]bool {
 	return nil
 }
 
-// quorumPool returns the voters of the store, if there are several.
-func quorumPool(view View, members []*member) []rollout.Pool {
-	voters := slices.DeleteFunc(slices.Clone(members), func(m *member) bool { return !m.Replica || slices.Contains(view.Learners, m.Name) })
-	return poolOf("the quorum of the store", voters, len(voters)/2+1, (*member).runsKVD)
-}
-
-// servicePools returns each service that has several nodes.
-func servicePools(view View, members []*member) (all []rollout.Pool) {
-	byName, inDNS := map[string]*member{}, map[string][]*member{}
-	for _, m := range members {
-		byName[m.Name] = m
-		services := slices.Concat(view.Services[m.Name], m.record.Services)
-		for _, service := range slices.Compact(slices.Sorted(slices.Values(services))) {
-			inDNS[service] = append(inDNS[service], m)
+// permitFacts returns the value of rollout.Release.Permit for an order. The driver knows more than the store: who does not respond, and who is
+// about to go down. A node asks for its permit again before it reboots, so this only keeps the driver from giving turns in vain.
+func (p *pass) permitFacts(order string, all []*member) permit.Facts {
+	c, shared := p.view.Cluster, map[string][]string{}
+	c.Nodes, c.Permits = nil, maps.Clone(c.Permits)
+	var others []permit.Disruption
+	for _, m := range all {
+		e, r := m.Entry, m.record
+		if r.Standing == upgrades.Down {
+			e.Status = nil
+		}
+		c.Nodes, shared[m.Name] = append(c.Nodes, e), r.Services
+		isCounted := r.Upgrade == order && (r.Standing == upgrades.Upgrading || r.Standing == upgrades.Current)
+		if own := c.Permits[m.Name]; isCounted && own.Request.Purpose == permit.Update {
+			c.Permits[m.Name] = permit.Record{Services: own.Services}
+		}
+		if !isCounted && m.isRebooting() {
+			others = append(others, permit.Request{Purpose: permit.Update}.Disruption(m.Name))
 		}
 	}
-	for _, service := range slices.Sorted(maps.Keys(inDNS)) {
-		works := func(m *member) bool { return slices.Contains(view.Services[m.Name], service) }
-		all = append(all, poolOf("the last working instance of "+service, inDNS[service], 1, works)...)
-	}
-	for _, group := range slices.Sorted(maps.Keys(view.Groups)) {
-		revision := view.Groups[group].Goal()
-		nodes := records.NodesOfServices(revision, view.Nodes)
-		for _, s := range revision.Services {
-			if s.Once || slices.Contains(revision.Stopped, s.Name) || slices.Contains(revision.Jobs, s.Name) {
-				continue
-			}
-			var instances []*member
-			for _, node := range nodes[s.Name] {
-				instances = append(instances, byName[node])
-			}
-			works := func(m *member) bool { return m.serves(group, s.Name) }
-			all = append(all, poolOf(fmt.Sprintf("the last working instance of %s/%s", group, s.Name), instances, 1, works)...)
-		}
-	}
-	return all
-}
-
-// poolOf returns none for a single node, which no waiting would spare.
-func poolOf(name string, members []*member, needed int, works func(*member) bool) []rollout.Pool {
-	if len(members) < 2 {
-		return nil
-	}
-	pool := rollout.Pool{Name: name, Needed: needed}
-	for _, m := range members {
-		pool.Members = append(pool.Members, m.Name)
-		if m.isUp() && works(m) {
-			pool.Working = append(pool.Working, m.Name)
-		}
-	}
-	return []rollout.Pool{pool}
+	return c.Facts(shared).With(others...)
 }
 
 // sharedServices returns, by node, the names in DNS that another node has too. A service that has only one instance may move.
@@ -163,21 +126,8 @@ func (v View) sharedServices() map[string][]string {
 	return shared
 }
 
-// isUp is false for a node that is about to go down, and for one that has just done so and still has its lease.
-func (m *member) isUp() bool {
+// isRebooting is also true for a node that has just gone down, and still has its lease.
+func (m *member) isRebooting() bool {
 	hasEarlierTurn := m.record.Standing == upgrades.Waiting && m.record.Step != ""
-	isRebooting := m.record.Standing == upgrades.Upgrading || hasEarlierTurn || m.isSeen && m.seen.Facts.isMidway() && m.record.Standing != upgrades.Current
-	return m.Status != nil && m.record.Standing != upgrades.Down && !isRebooting
-}
-
-func (m *member) runsKVD() bool {
-	return !slices.ContainsFunc(m.Status.Findings, func(f finding.Finding) bool { return f.Kind == finding.Replica })
-}
-
-func (m *member) serves(group, service string) bool {
-	isAgainst := func(f finding.Finding) bool {
-		isAbout := f.Kind == finding.Workload && f.Application == group && f.Service == service && f.Severity != finding.Warning
-		return isAbout || f.Conceals(finding.Scope{Kind: finding.Workload, Application: group})
-	}
-	return len(m.Status.Drain.By) == 0 && !slices.ContainsFunc(m.Status.Findings, isAgainst)
+	return m.record.Standing == upgrades.Upgrading || hasEarlierTurn || m.isSeen && m.seen.Facts.isMidway() && m.record.Standing != upgrades.Current
 }

@@ -11,6 +11,7 @@ import (
 	"github.com/corebox-os/corebox/pkg/control/rollout"
 	"github.com/corebox-os/corebox/pkg/control/upgrades"
 	"github.com/corebox-os/corebox/pkg/model/errcode"
+	"github.com/corebox-os/corebox/pkg/model/permit"
 )
 
 // This file brings the record of one node up to date, and decides when to ask the node again.
@@ -35,6 +36,7 @@ type member struct {
 
 	condition rollout.Condition
 	isKnown   bool // the record responds to the latest orders
+	isRefused bool // its permit is
 	request   request
 }
 
@@ -53,6 +55,11 @@ func comingVersion(status *registry.Status) string {
 	}
 	_, coming, _ := strings.Cut(status.Update, ":")
 	return coming
+}
+
+// age returns for how long each pass has asked for the same fact about the node.
+func (m *member) age(kind, detail string) time.Duration {
+	return m.ages.Of(fact{kind, m.Name, m.record.Attempt, detail})
 }
 
 func (m *member) bootID() string {
@@ -93,12 +100,14 @@ func (m *member) take(a Assessment) {
 func (m *member) assess() Assessment {
 	f, err := m.seen.Facts, m.seen.Err
 	switch {
-	case errors.Is(err, errcode.NoUpdater) && m.age("start", m.Name, m.bootID()) < maxStart:
+	case errors.Is(err, errcode.NoUpdater) && m.age("start", m.bootID()) < maxStart:
 		return is(upgrades.Waiting, rollout.Later, "waiting for updated.service to start")
 	case err != nil || !m.isSeen:
 		return silent(err)
-	case m.seen.IsTooOld(m.Status) && !m.order.GoesBack:
+	case m.seen.IsTooOld(m.Status):
 		return refused("%v", version.ErrTooOld)
+	case m.now.Sub(m.replaced[m.Name]) < canaryRetry && f.Status.Update == nil && f.Status.Running.Version != m.goal():
+		return is(upgrades.Deferred, rollout.Later, "has put its reboot off, so another node is the canary; it is asked again later")
 	case m.order.GoesBack:
 		return AssessReturn(m.order, f, m.record.HasArrived)
 	case upgrades.IsChannel(m.record.Upgrade):
@@ -120,7 +129,7 @@ func (m *member) obstacle() string {
 	switch {
 	case isRevoked:
 		return "the credentials that have handed it over are revoked"
-	case len(image.Bundles) == 0, m.now.Sub(m.lackedBundle) < slowestLook:
+	case len(image.Bundles) == 0, m.now.Sub(m.lackedBundle) < slowestLook && m.lackedAt == m.state.Orders.Serial:
 		return "no replica that is up has it"
 	case !image.Expires.IsZero() && m.now.After(image.Expires):
 		return "its signature has expired"
@@ -172,6 +181,8 @@ func (m *member) reassess() {
 		m.keep()
 	case isSilent && m.record.Step != "" && m.turnAge() < m.order.Timeout: // an earlier order has it reboot
 		m.record.Standing, m.record.Text, m.condition = upgrades.Waiting, elsewhere().Text, rollout.Later
+	case was == upgrades.Staged && m.record.Step == upgrades.PutOff && !m.order.Force && f.IsUpdatingTo(m.goal()) && !f.isMidway() && f.Status.Running.Version != m.goal():
+		m.keep()
 	case was == upgrades.Failed && a.Standing != upgrades.Current:
 		m.keep()
 	case a.Standing == upgrades.Upgrading, was == upgrades.Staged && hasGoneOn:
@@ -197,7 +208,7 @@ func (m *member) mustCancel() bool {
 	f := m.seen.Facts
 	image, hasImage := m.order.ImageFor(f.Platform())
 	isComing := hasImage && f.IsUpdatingTo(image.Version) && f.Status.Running.Version != image.Version
-	if !isComing || f.isMidway() || f.Publisher || !f.TakesOrders {
+	if !isComing || f.isMidway() || f.Publisher {
 		return false
 	}
 	hasReceived := m.record.Standing == upgrades.Staged || m.record.Standing == upgrades.Upgrading
@@ -208,7 +219,7 @@ func (m *member) mustCancel() bool {
 func (m *member) nextLook() (time.Duration, bool) {
 	r := m.record
 	// Whatever has just changed is likely to change again soon.
-	calm := m.age("text", m.Name, r.Standing, r.Text, m.bootID()) / 8
+	calm := m.age("text", string(r.Standing)+r.Text+m.bootID()) / 8
 	staysCurrent := r.Standing == upgrades.Current && (m.Status == nil || m.Status.BootID == r.BootID)
 	switch {
 	case !m.isKnown: // the whole rollout waits for its response
@@ -239,4 +250,20 @@ func (m *member) untilWindow() time.Duration {
 		return slowestLook
 	}
 	return min(max(opens.Sub(m.seen.At), time.Second), slowestLook)
+}
+
+// noteLongWait marks a node that has waited for its permit, or has put its reboot off, for so long that this is a problem.
+func (m *member) noteLongWait() {
+	_, wasReplaced := m.replaced[m.Name]
+	isBehind := m.record.Standing != upgrades.Current && m.record.Standing != upgrades.Down && m.record.Standing != upgrades.Held
+	if !isBehind || !m.isRefused && !wasReplaced && m.record.Step != upgrades.PutOff {
+		m.record.IsOverdue = m.record.IsOverdue && !m.isKnown
+		delete(m.replaced, m.Name)
+		return
+	}
+	left := permit.LongWait - m.age("wait", "")
+	m.record.IsOverdue = m.record.IsOverdue || left <= 0
+	if left > 0 {
+		m.next.WakeIn(left)
+	}
 }

@@ -33,7 +33,7 @@ func (d Noded) Apply(ctx context.Context, n registry.Node, o nodeapi.UpgradeOrde
 }
 
 // Command implements Updaters.
-func (d Noded) Command(ctx context.Context, n registry.Node, verb string) error {
-	_, err := nodeapi.CommandUpdater.AskOne(ctx, d.Transport, n, time.Minute, nodeapi.UpdaterCommand{Verb: verb})
+func (d Noded) Command(ctx context.Context, n registry.Node, c nodeapi.UpdaterCommand) error {
+	_, err := nodeapi.CommandUpdater.AskOne(ctx, d.Transport, n, time.Minute, c)
 	return err
 }

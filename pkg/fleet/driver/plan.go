@@ -2,18 +2,19 @@ package driver
 
 import (
 	"cmp"
-	"errors"
 	"fmt"
 	"maps"
 	"slices"
 	"time"
 
 	"github.com/corebox-os/corebox/pkg/app/client/nodeapi"
+	"github.com/corebox-os/corebox/pkg/base/clock"
 	"github.com/corebox-os/corebox/pkg/cluster/registry"
 	"github.com/corebox-os/corebox/pkg/control/rollout"
+	"github.com/corebox-os/corebox/pkg/control/runner"
 	"github.com/corebox-os/corebox/pkg/control/upgrades"
-	"github.com/corebox-os/corebox/pkg/model/errcode"
 	"github.com/corebox-os/corebox/pkg/model/layout"
+	"github.com/corebox-os/corebox/pkg/model/permit"
 )
 
 // This file turns all that the driver knows into the next state and the next requests. It does no I/O, and has no clock.
@@ -65,8 +66,12 @@ type planner struct {
 	sightings    map[string]Sighting
 	pending      map[string]verb
 	lastRequests map[string]madeRequest
-	since        map[string]time.Time // see pass.age
+	ages         clock.Ages[fact]
+	// lackedBundle is when no replica last had a bundle, and lackedAt the serial of the orders then.
 	lackedBundle time.Time
+	lackedAt     int
+	// replaced has when each canary has put its reboot off.
+	replaced map[string]time.Time
 }
 
 type madeRequest struct {
@@ -76,31 +81,14 @@ type madeRequest struct {
 }
 
 func newPlanner(o Options) *planner {
-	return &planner{Options: o, sightings: map[string]Sighting{}, pending: map[string]verb{}, lastRequests: map[string]madeRequest{}}
-}
-
-// started records that a request is on its way, and returns the beginning of its sighting.
-func (p *planner) started(node registry.Entry, r request, serial int, now time.Time) Sighting {
-	p.pending[node.Name] = r.verb
-	if r.verb != look {
-		p.lastRequests[node.Name] = madeRequest{r.verb, r.bundle.Digest, now}
-	}
-	return Sighting{At: now, Serial: serial, Mark: markOf(node.Status), After: r.verb}
-}
-
-func (p *planner) ended(node string, s Sighting, now time.Time) {
-	delete(p.pending, node)
-	p.sightings[node] = s
-	if errors.Is(s.Refusal, errcode.NoBundle) {
-		p.lackedBundle = now
-	}
+	return &planner{Options: o, sightings: map[string]Sighting{}, pending: map[string]verb{}, lastRequests: map[string]madeRequest{}, replaced: map[string]time.Time{}}
 }
 
 // A plan is carried out in this order: the state is stored, and THEN the requests are made.
 type plan struct {
 	state    upgrades.State
 	requests map[string]request // by node
-	wake     time.Duration      // when to plan again although nothing has changed; 0 for never
+	runner.Steps
 }
 
 // A pass makes one plan.
@@ -109,26 +97,21 @@ type pass struct {
 	view  View
 	state upgrades.State // as it is stored
 	now   time.Time
-	asked map[string]time.Time // the keys of age in this pass
 	next  plan
 
 	shared map[string][]string // see View.sharedServices
 }
 
-// age returns for how long each pass has asked for the same key.
-func (p *pass) age(subject ...any) time.Duration {
-	key := fmt.Sprintln(subject...)
-	p.asked[key] = cmp.Or(p.since[key], p.now)
-	return p.now.Sub(p.asked[key])
-}
-
-func (p *pass) wakeIn(d time.Duration) {
-	d = max(d, 10*time.Millisecond)
-	p.next.wake = min(cmp.Or(p.next.wake, d), d)
+// A fact is something about a node or an order whose age counts.
+type fact struct {
+	kind, name string
+	attempt    int
+	detail     string
 }
 
 func (p *planner) plan(state upgrades.State, view View, now time.Time) plan {
-	s := &pass{planner: p, view: view, state: state, now: now, asked: map[string]time.Time{}, shared: view.sharedServices()}
+	p.ages.Advance(now)
+	s := &pass{planner: p, view: view, state: state, now: now, shared: view.sharedServices()}
 	s.next = plan{state: state, requests: map[string]request{}}
 	s.next.state.Courses, s.next.state.Records = map[string]upgrades.Course{}, map[string]upgrades.Record{}
 	var members []*member
@@ -145,12 +128,12 @@ func (p *planner) plan(state upgrades.State, view View, now time.Time) plan {
 	}
 	for _, m := range members {
 		s.ask(m, members)
+		m.noteLongWait()
 		if m.record.Upgrade != "" {
 			s.next.state.Records[m.Name] = m.record
 		}
 	}
 	s.next.state.Orders = s.withChannels()
-	p.since = s.asked
 	return s.next
 }
 
@@ -196,7 +179,7 @@ func (m *member) retryCanary(stored upgrades.Record) {
 func (p *pass) advance(name string, all []*member) upgrades.Course {
 	order, course := p.state.Orders.Upgrades[name], p.state.CourseOf(name)
 	members := slices.DeleteFunc(slices.Clone(all), func(m *member) bool { return m.record.Upgrade != name })
-	age := p.age("course", name, course.Attempt, course.Course)
+	age := p.ages.Of(fact{"course", name, course.Attempt, fmt.Sprint(course.Course)})
 	ailments := ailmentsOf(members)
 	if slices.ContainsFunc(members, func(m *member) bool { return !m.isKnown }) {
 		showWaits(members, order, nil)
@@ -214,9 +197,8 @@ func (p *pass) advance(name string, all []*member) upgrades.Course {
 			release.Hosts = append(release.Hosts, m.host())
 		}
 	}
-	release.Pools = quorumPool(p.view, all)
-	if len(order.Nodes) != 1 { // who names one node wants it, whatever service it takes down
-		release.Pools = append(release.Pools, servicePools(p.view, all)...)
+	if !order.Force {
+		release.Permit, release.IsRepair = p.permitFacts(name, all), order.IsForOneNode()
 	}
 	next := release.Advance()
 	for _, m := range members {
@@ -224,11 +206,11 @@ func (p *pass) advance(name string, all []*member) upgrades.Course {
 			m.begin()
 		}
 	}
-	showWaits(members, order, next.Needed)
+	showWaits(members, order, next.Refused)
 	if len(ailments) > 0 || next.Batch.Closes {
-		p.wakeIn(time.Second)
+		p.next.WakeIn(time.Second)
 	} else if next.Batch.Soaks && !release.IsPaused {
-		p.wakeIn(min(order.Strategy.Soak-next.Batch.Soaked-age, max(order.Strategy.Soak/soakLooks, time.Second), time.Minute))
+		p.next.WakeIn(min(order.Strategy.Soak-next.Batch.Soaked-age, max(order.Strategy.Soak/soakLooks, time.Second), time.Minute))
 	}
 	course.Course, course.Serial = next.Course, p.state.Orders.Serial
 	hasTurn := func(m *member) bool { return m.record.Standing == upgrades.Upgrading && m.record.Goal != "" }
@@ -243,7 +225,6 @@ func (p *pass) advance(name string, all []*member) upgrades.Course {
 }
 
 // rank puts first a node that has begun, which may hold the lock, and one that has failed before, which is the best test.
-// A node with a problem is the last choice for a canary, because that problem is excused.
 // The replicas go back last, because their earlier release may be unable to drive.
 func (m *member) rank() int {
 	f := m.seen.Facts
@@ -252,8 +233,6 @@ func (m *member) rank() int {
 		return 2
 	case f.Status.Update != nil && !f.Publisher, f.HasRejected(m.order.Version()):
 		return 0
-	case !m.order.GoesBack && m.order.Strategy.Canary.Number > 0 && len(problemsOf(m.Status)) > 0:
-		return 2
 	}
 	return 1
 }
@@ -263,18 +242,21 @@ func (m *member) host() rollout.Host {
 	if m.record.Standing == upgrades.Current {
 		isOnline = m.Status != nil
 	}
-	return rollout.Host{Name: m.Name, Labels: m.Labels, Online: isOnline, Condition: m.condition, Reason: m.record.Text}
+	return rollout.Host{Name: m.Name, Labels: m.Labels, Online: isOnline, Condition: m.condition, Reason: m.record.Text, HasProblem: len(problemsOf(m.Status)) > 0}
 }
 
-// showWaits puts into the records what only the strategy and the pools show.
-func showWaits(members []*member, order upgrades.Order, needed map[string]string) {
+// showWaits puts into the records what only the strategy and the permit show.
+func showWaits(members []*member, order upgrades.Order, refused map[string]permit.Refusal) {
 	for _, m := range members {
 		r := &m.record
+		refusal, isRefused := refused[m.Name]
 		switch a := (Assessment{Standing: r.Standing}).Holding(order, m.Name); {
 		case a.Standing != r.Standing:
 			r.Standing, r.Text, r.HasDetail = a.Standing, a.Text, false
-		case needed[m.Name] != "":
-			r.Standing, r.Text = upgrades.Deferred, "waits, because its reboot would take down "+needed[m.Name]
+		case isRefused && refusal.Passes:
+			r.Text, m.isRefused = "waits "+refusal.Reason, true
+		case isRefused:
+			r.Standing, r.Text, m.isRefused = upgrades.Deferred, "waits, "+refusal.Reason, true
 		}
 	}
 }
@@ -286,7 +268,7 @@ func (p *pass) ask(m *member, all []*member) {
 		after, isDue = 0, m.mayFollowChannel()
 	}
 	if m.record.Standing == upgrades.Upgrading {
-		p.wakeIn(time.Second) // for its time limits
+		p.next.WakeIn(time.Second) // for its time limits
 	}
 	last := p.lastRequests[m.Name]
 	isRepeated := last.verb == m.request.verb && last.digest == m.request.bundle.Digest && p.now.Sub(last.at) < repeatDelay
@@ -300,7 +282,7 @@ func (p *pass) ask(m *member, all []*member) {
 	case isDue && left <= 0:
 		p.next.requests[m.Name] = request{verb: look}
 	case isDue:
-		p.wakeIn(left)
+		p.next.WakeIn(left)
 	}
 }
 

@@ -3,16 +3,15 @@ package driver
 import (
 	"errors"
 	"fmt"
-	"slices"
 	"time"
 
 	"github.com/corebox-os/corebox/pkg/app/client/nodeapi"
 	"github.com/corebox-os/corebox/pkg/base/redact"
 	"github.com/corebox-os/corebox/pkg/base/size"
+	"github.com/corebox-os/corebox/pkg/control/pools"
 	"github.com/corebox-os/corebox/pkg/control/rollout"
 	"github.com/corebox-os/corebox/pkg/control/upgrades"
 	"github.com/corebox-os/corebox/pkg/model/errcode"
-	"github.com/corebox-os/corebox/pkg/model/finding"
 	"github.com/corebox-os/corebox/pkg/update/control"
 )
 
@@ -23,6 +22,11 @@ const (
 	maxStruggle = 30 * time.Second
 	// maxSettling is how long a node that has passed its health gate has to report that it works.
 	maxSettling = time.Minute
+	// maxRefusal is how long a node keeps its turn while it lacks its permit. What that waits for is often about to end.
+	maxRefusal = 30 * time.Second
+	// canaryRetry is when a canary that has put its reboot off can have another turn.
+	canaryRetry = 5 * time.Minute
+
 	leftRunning = "the node keeps trying until you run 'sudo updatectl cancel' on it"
 	leftOnTrial = "the node keeps that version or falls back by itself"
 )
@@ -32,7 +36,8 @@ type outcome int
 
 const (
 	working    outcome = iota
-	waiting            // for the lock, a hook or a job
+	waiting            // for the lock, or for its users
+	putOff             // by a hook, a job or the permit
 	struggling         // a step has failed, and the updater repeats it
 	halted             // the reboot lock refuses the version
 	cancelled
@@ -76,8 +81,23 @@ func judge(f Facts, version string) (outcome, string) {
 		return staged, fmt.Sprintf("reboots into %s in its window, from %s", version, s.Until.Format(windowFormat))
 	case f.waitsFor(errcode.AwaitsReboot):
 		return staged, "starts " + version + " when you reboot it"
+	case putsOff(s.Cause) != "":
+		return putOff, putsOff(s.Cause)
 	}
 	return waiting, "waiting"
+}
+
+// putsOff says how a node waits if a plan.Cause is its own "not now". A client for another system cannot import that package.
+func putsOff(cause string) string {
+	switch cause {
+	case "hook":
+		return "reboots when its hooks agree"
+	case "window": // without errcode.AwaitsWindow
+		return "reboots when its job or backup has ended"
+	case permitCause:
+		return "reboots when it gets its permit"
+	}
+	return ""
 }
 
 // begin starts a turn.
@@ -106,12 +126,12 @@ func (m *member) goal() string {
 	return image.Version
 }
 
-func (m *member) turnAge() time.Duration { return m.age("turn", m.Name, m.record.Attempt) }
+func (m *member) turnAge() time.Duration { return m.age("turn", "") }
 
 // follow takes the next step of a turn.
 func (m *member) follow() {
 	m.condition = rollout.Changing
-	age, stepAge := m.turnAge(), m.age("step", m.Name, m.record.Attempt, m.record.Step)
+	age, stepAge := m.turnAge(), m.age("step", string(m.record.Step))
 	isNews := m.isSeen && m.now.Sub(m.seen.At) <= age && m.pending[m.Name] == ""
 	switch {
 	case age > m.order.Timeout && m.record.Step != upgrades.Settling:
@@ -163,7 +183,7 @@ func (m *member) send() {
 	m.record.Step, m.record.HasDetail = upgrades.Sending, false
 	switch {
 	case m.order.GoesBack:
-		m.record.Text, m.request = "going back to "+m.record.Goal, request{verb: rollBack}
+		m.record.Text, m.request = "going back to "+m.record.Goal, request{verb: rollBack, order: nodeapi.UpgradeOrder{Force: m.order.Force}}
 	case upgrades.IsChannel(m.record.Upgrade):
 		m.record.Text, m.request = "may reboot into "+m.record.Goal, request{verb: check}
 	default:
@@ -185,7 +205,8 @@ func (m *member) sendBundle() {
 	if m.record.NeedsWhole {
 		m.record.Text += ", because the delta does not apply"
 	}
-	m.request = request{verb: send, bundle: bundle, order: nodeapi.UpgradeOrder{Root: image.Root, Now: m.order.Now, Retry: m.mayEndHalt()}}
+	order := nodeapi.UpgradeOrder{Root: image.Root, Now: m.order.Now, Retry: m.mayEndHalt(), IsRepair: m.order.IsForOneNode(), Force: m.order.Force}
+	m.request = request{verb: send, bundle: bundle, order: order}
 }
 
 // mayEndHalt reports whether the rollout goes on after a failure. A node without a permit then has to end the halt of the reboot lock.
@@ -253,6 +274,12 @@ func (m *member) watch(stepAge time.Duration) {
 		m.request = request{verb: cancel}
 	case isStopped && (result == cancelled || result == badDelta || isChannel && result == waiting && !m.seen.Facts.isMidway()):
 		m.take(m.assess())
+	case result == putOff:
+		m.giveBack(text, stepAge)
+	case result == cancelled && m.record.Step == upgrades.PutOff: // by giveBack
+		m.replaced[m.Name] = m.now
+		m.take(m.assess())
+	case m.record.Step == upgrades.PutOff && (result == working || result == waiting) && !m.seen.Facts.isMidway(): // it asks again
 	case result == badDelta && maySend && !m.record.NeedsWhole:
 		m.record.NeedsWhole = true
 		m.send()
@@ -276,15 +303,26 @@ func (m *member) watch(stepAge time.Duration) {
 	}
 }
 
+// giveBack ends the turn of a node that says "not now", so that it holds up no other. The node keeps the release, and reboots when it can.
+// A canary does not: another node takes its place, and the release must reach no further node during that one's soak.
+func (m *member) giveBack(text string, stepAge time.Duration) {
+	isNew := m.record.Step != upgrades.PutOff
+	m.record.Step, m.record.Text, m.record.HasDetail = upgrades.PutOff, text, true
+	switch {
+	case m.seen.Facts.Status.Cause == permitCause && (isNew || stepAge < maxRefusal):
+	case upgrades.IsChannel(m.record.Upgrade) && !m.order.GoesBack:
+		m.take(m.assess())
+	case m.isCanary():
+		m.request = request{verb: cancel}
+	default:
+		m.take(is(upgrades.Staged, rollout.Staged, "%s", text).withDetail())
+	}
+}
+
 // hasSettled reports whether the node's status is that of its new boot, and has what the next batch relies on.
 func (m *member) hasSettled() bool {
 	if m.Status == nil || m.Status.BootID == m.record.BootID && m.record.BootID != "" {
 		return false
 	}
-	isStarting := func(f finding.Finding) bool {
-		isAboutServices := f.Kind == finding.Workload || f.Conceals(finding.Scope{Kind: finding.Workload})
-		return f.Kind == finding.Replica || f.Severity == finding.Pending && isAboutServices
-	}
-	isMissing := func(service string) bool { return !slices.Contains(m.view.Services[m.Name], service) }
-	return !slices.ContainsFunc(m.Status.Findings, isStarting) && !slices.ContainsFunc(m.record.Services, isMissing)
+	return !pools.IsStarting(m.Status, m.record.Services, m.view.Services[m.Name])
 }

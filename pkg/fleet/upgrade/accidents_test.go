@@ -10,7 +10,6 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/corebox-os/corebox/pkg/control/rollout"
 	"github.com/corebox-os/corebox/pkg/control/upgrades"
 	"github.com/corebox-os/corebox/pkg/model/finding"
 	"github.com/corebox-os/corebox/pkg/testbed/need"
@@ -204,9 +203,9 @@ func TestTheSoakIsNotSkipped(t *testing.T) {
 		"by the time without a driver": func(t *testing.T, f *fleet) {
 			require.NoError(t, f.hand("2", "canary=1", "soak=1h"))
 			f.after(aWhile)
-			f.set("abc", ofPreviousRelease)
+			f.edit(func() { f.lacksDriver = true })
 			f.after(2 * time.Hour)
-			f.set("abc", func(n *node) { n.facts.TakesOrders = true })
+			f.edit(func() { f.lacksDriver = false })
 			require.Equal(t, "21111", f.after(50*time.Minute))
 		},
 	}.run(t, 5)
@@ -265,26 +264,6 @@ func TestASecondCommand(t *testing.T) {
 	}.run(t, 5)
 }
 
-func TestBesideThePreviousRelease(t *testing.T) {
-	scenarios{
-		"a rollback outlasts the last replica that can drive": func(t *testing.T, f *fleet) {
-			require.NoError(t, f.hand("2"))
-			f.after(aWhile)
-			f.set("abcde", func(n *node) { n.onBoot = func() { ofPreviousRelease(n) } })
-			require.Regexp(t, "none of 5 nodes runs it\n<nil>$", f.run(RollBack, Options{}))
-			require.Equal(t, "11111", f.after(aWhile))
-		},
-		"a pause and a rollback reach the replica that drives": func(t *testing.T, f *fleet) {
-			require.NoError(t, f.hand("2", "canary=1", "soak=1h"))
-			f.after(aWhile)
-			f.set("c", ofPreviousRelease)
-			require.Contains(t, f.run(Pause, Options{}), "paused;")
-			require.Regexp(t, "<nil>$", f.run(RollBack, Options{}))
-			require.Equal(t, rollout.Reverted, f.status().Phase)
-		},
-	}.run(t, 5)
-}
-
 func TestTheCommandBesideAPauseOrAnEarlierFailure(t *testing.T) {
 	need.Long(t) // to make keys
 	o := with2(t)
@@ -296,7 +275,7 @@ func TestTheCommandBesideAPauseOrAnEarlierFailure(t *testing.T) {
 			require.Regexp(t, "the cluster has 2, but upgrades are paused.*$", f.run(Run, quick))
 		},
 		"a pause stops the workstation": func(t *testing.T, f *fleet) {
-			f.set("c", ofPreviousRelease)
+			f.fillDisks()
 			pausing := func(ctx context.Context, site Site, o Options) error {
 				time.AfterFunc(10*time.Second, func() { _, _ = f.Order(ctx, f.nodes[0].Node, upgrades.Request{Verb: upgrades.Pause}) })
 				return Run(ctx, site, o)
@@ -305,7 +284,7 @@ func TestTheCommandBesideAPauseOrAnEarlierFailure(t *testing.T) {
 			require.Equal(t, "21111", f.after(aWhile))
 		},
 		"the workstation tries no second canary": func(t *testing.T, f *fleet) {
-			f.set("abcde", ofPreviousRelease)
+			f.fillDisks()
 			f.set("abcde", func(n *node) { n.onBoot = func() { ailing(n) } })
 			require.NoError(t, f.Remember(f.ctx, strategy("canary=1", "soak=10m")))
 			for range 2 {
@@ -315,7 +294,7 @@ func TestTheCommandBesideAPauseOrAnEarlierFailure(t *testing.T) {
 			retry := o
 			retry.Retry = true
 			require.Regexp(t, "a runs 2 and has a problem.*--hold a$", f.run(Run, retry))
-			f.set("abcde", func(n *node) { n.facts.TakesOrders, n.onBoot = true, nil })
+			f.set("abcde", func(n *node) { f.keepErr, n.onBoot = nil, nil })
 			require.Regexp(t, "--hold a$", f.run(Run, retry), "nor does a cluster that can drive by now")
 			require.Equal(t, "21111", f.after(time.Hour))
 			retry.Strategy = strategy("hold=a")

@@ -133,8 +133,8 @@ func TestFailuresWithinTheBudget(t *testing.T) {
 		require.Equal(t, "2121111", f.after(aWhile))
 		require.Equal(t, upgrades.Halted, f.status().Phase)
 		require.True(t, f.node("c").orders[0].Retry, "a node without a permit has to end the halt of the lock")
-		for key, value := range upgrades.NewState().Changes(f.state) {
-			require.NotContains(t, value, "s3cret", key)
+		for _, w := range upgrades.NewState().Changes(f.state) {
+			require.NotContains(t, string(w.ValueBytes()), "s3cret", "%s", w.KeyBytes())
 		}
 
 		require.Regexp(t, "(?s)f: 2 has failed, and the node is back on 1: boxd says: s3cret\n.*2 is on 4 of 7 nodes; 1 failed .f.; 2 deferred .b d.\n<nil>", f.run(Resume, Options{}))
@@ -243,7 +243,7 @@ func TestByLabel(t *testing.T) {
 
 func TestANodeThatIsTooOldHaltsNothing(t *testing.T) {
 	simulate(t, 5, func(t *testing.T, f *fleet) {
-		f.set("d", func(n *node) { n.facts.TakesDeltas = false })
+		f.set("d", func(n *node) { n.facts.TakesOrders = false })
 		require.NoError(t, f.hand("2"))
 		require.Equal(t, "22212", f.after(aWhile))
 		require.Contains(t, f.state.Records["d"].Text, "by way of")

@@ -19,7 +19,9 @@ import (
 	"github.com/corebox-os/corebox/pkg/app/client/nodeapi"
 	"github.com/corebox-os/corebox/pkg/base/clock"
 	"github.com/corebox-os/corebox/pkg/cluster/registry"
+	"github.com/corebox-os/corebox/pkg/control/pools"
 	"github.com/corebox-os/corebox/pkg/control/rollout"
+	"github.com/corebox-os/corebox/pkg/control/runner"
 	"github.com/corebox-os/corebox/pkg/control/upgrades"
 	"github.com/corebox-os/corebox/pkg/fleet/driver"
 	"github.com/corebox-os/corebox/pkg/model/errcode"
@@ -53,7 +55,8 @@ type node struct {
 	drainTime    time.Duration
 	dropsPackets bool
 	staysOff     bool   // after its next reboot
-	isBusy       bool   // a hook holds its reboot up
+	isBusy       bool   // the reboot lock holds its reboot up
+	putsOff      string // the cause with which it says "not now"
 	onBoot       func() // into another version
 	update       int    // counts them, so that one which is cancelled ends
 	received     []int  // the sizes of its bundles
@@ -62,6 +65,8 @@ type node struct {
 	rollbacks    int
 }
 
+func (n *node) isForced() bool { return len(n.orders) > 0 && n.orders[len(n.orders)-1].Force }
+
 // A fleet is a Site whose first replica that is up runs the real driver.
 type fleet struct {
 	t     *testing.T
@@ -69,18 +74,20 @@ type fleet struct {
 	tasks sync.WaitGroup
 	ctx   context.Context
 
-	mu       sync.Mutex
-	nodes    []*node
-	groups   map[string]rollout.Rollout
-	revoked  map[string]time.Time
-	state    upgrades.State
-	bundles  map[string][]byte
-	keepErr  error
-	changed  chan struct{} // closed at each change
-	reboots  []string      // the nodes, in order
-	mostDown int           // at once, for an update
-	restarts int           // of the driver, as after the loss of its lease
-	check    func()        // at each change
+	mu          sync.Mutex
+	nodes       []*node
+	groups      map[string]rollout.Rollout
+	progress    map[string]rollout.Progress
+	revoked     map[string]time.Time
+	state       upgrades.State
+	bundles     map[string][]byte
+	keepErr     error
+	changed     chan struct{} // closed at each change
+	reboots     []string      // the nodes, in order
+	mostDown    int           // at once, for an update
+	lacksDriver bool
+	restarts    int    // of the driver, as after the loss of its lease
+	check       func() // at each change
 }
 
 // simulate runs a test with nodes a, b and so on, which run 1. The first three have replicas.
@@ -99,7 +106,7 @@ func simulate(t *testing.T, size int, test func(*testing.T, *fleet)) {
 }
 
 func (f *fleet) join() *node {
-	n := &node{facts: driver.Facts{TakesDeltas: true, TakesOrders: true}}
+	n := &node{facts: driver.Facts{TakesOrders: true}}
 	n.facts.Status = control.Status{State: control.Unconfigured, Platform: "x86-64/default", Strategy: "auto", Running: control.Slot{Version: "1"}}
 	f.edit(func() {
 		n.Name = string(rune('a' + len(f.nodes)))
@@ -168,22 +175,21 @@ func (f *fleet) Confirm(_ context.Context, n registry.Node) error {
 	return nil
 }
 
-type withoutOrders struct{ *fleet }
-
-func (w withoutOrders) View() (driver.View, <-chan struct{}) {
-	view, changed := w.fleet.View()
-	view.Orders, view.Revision = upgrades.Orders{}, 0
-	return view, changed
-}
-
-func (f *fleet) Mirror(context.Context, *sync.WaitGroup) (driver.Cluster, error) {
-	return withoutOrders{f}, nil
+func (f *fleet) Follow(ctx context.Context, each func(driver.View)) {
+	for ctx.Err() == nil {
+		view, changed := f.View()
+		each(view)
+		select {
+		case <-changed:
+		case <-ctx.Done():
+		}
+	}
 }
 
 func (f *fleet) View() (driver.View, <-chan struct{}) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	v := driver.View{Orders: f.state.Orders, Revision: f.state.Revision, Groups: f.groups, Revoked: f.revoked, Services: map[string][]string{}}
+	v := driver.View{Cluster: pools.Cluster{Groups: f.groups, Progress: f.progress, Services: map[string][]string{}}, Revoked: f.revoked}
 	for _, n := range f.nodes {
 		e := registry.Entry{Node: n.Node}
 		if !n.isOff {
@@ -232,6 +238,11 @@ func (f *fleet) Remember(ctx context.Context, options map[string]string) error {
 	return err
 }
 
+// fillDisks makes the replicas refuse each release, so that the workstation has to drive.
+func (f *fleet) fillDisks() {
+	f.keepErr = nodeapi.Failure{Text: "no space", Code: errcode.TooLarge}.Err()
+}
+
 func (f *fleet) Watch(ctx context.Context, each func(upgrades.State)) {
 	for ctx.Err() == nil {
 		_, changed := f.View()
@@ -248,7 +259,7 @@ func (f *fleet) leader() (name string, changed <-chan struct{}) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	for _, n := range f.nodes {
-		if n.Replica && !n.isOff && n.facts.TakesOrders {
+		if n.Replica && !n.isOff && !f.lacksDriver {
 			return fmt.Sprint(n.Name, " ", f.restarts), f.changed
 		}
 	}
@@ -276,22 +287,6 @@ func (f *fleet) lead() {
 }
 
 func (f *fleet) driveOn(ctx context.Context, name string) {
-	save := func(_ context.Context, before, after upgrades.State) (revision int64, err error) {
-		if before.Equal(after) {
-			return before.Revision, nil
-		}
-		f.edit(func() {
-			if f.state.Revision != before.Revision {
-				err = driver.ErrOutdated
-				return
-			}
-			for key, value := range before.Changes(after) {
-				f.state.Put(key, []byte(value), before.Revision+1)
-			}
-			revision = f.state.Revision
-		})
-		return revision, err
-	}
 	open := func(_ context.Context, _ string, b upgrades.Bundle) (io.ReadCloser, error) {
 		f.mu.Lock()
 		defer f.mu.Unlock()
@@ -300,8 +295,27 @@ func (f *fleet) driveOn(ctx context.Context, name string) {
 		}
 		return io.NopCloser(bytes.NewReader(f.bundles[b.Digest])), nil
 	}
-	state, _ := f.Read(ctx) // it never fails
-	err := driver.Driver{Options: driver.Options{Self: name}, Cluster: f, Updaters: f, Open: open, Save: save}.Run(ctx, state, nil)
+	d := driver.New(driver.Options{Self: name}, f, open, nil)
+	follow := func(ctx context.Context, post func(runner.Outcome)) error {
+		f.Follow(ctx, func(driver.View) { post(func() {}) })
+		return ctx.Err()
+	}
+	err := runner.Loop{Follow: follow}.Run(ctx, func(m runner.Moment) (steps runner.Steps) {
+		view, _ := f.View()
+		before, _ := f.Read(ctx) // it never fails
+		next, steps := d.Decide(m.Now, before, view)
+		if before.Equal(next) {
+			return steps
+		}
+		f.edit(func() {
+			if f.state.Revision == before.Revision {
+				f.state = next
+			} else {
+				steps = runner.Steps{}
+			}
+		})
+		return steps
+	})
 	require.ErrorIs(f.t, err, context.Canceled)
 }
 
@@ -361,9 +375,9 @@ func (f *fleet) Apply(ctx context.Context, target registry.Node, o nodeapi.Upgra
 	return err
 }
 
-func (f *fleet) Command(_ context.Context, target registry.Node, verb string) error {
+func (f *fleet) Command(_ context.Context, target registry.Node, c nodeapi.UpdaterCommand) error {
 	f.set(target.Name, func(n *node) {
-		switch s := &n.facts.Status; verb {
+		switch s := &n.facts.Status; c.Verb {
 		case "rollback":
 			n.rollbacks++
 			if s.State == control.Trial {
@@ -420,7 +434,7 @@ func (f *fleet) begin(n *node, version string, now bool) {
 		old, mayReboot := "", false
 		wait := func() {
 			old = s.Running.Version
-			s.State, s.Reason = control.Waiting, "it waits"
+			s.State, s.Reason, s.Cause = control.Waiting, "it waits", ""
 			lacksPermit := n.facts.Publisher && !now && f.state.Permits().AreRequired && f.state.Permits().Versions[n.MachineID] != version
 			switch {
 			case !now && time.Now().Before(s.NextWindow):
@@ -429,6 +443,8 @@ func (f *fleet) begin(n *node, version string, now bool) {
 				s.ReasonCode = errcode.AwaitsReboot
 			case lacksPermit:
 				s.ReasonCode = errcode.AwaitsPermit
+			case n.putsOff != "" && !n.isForced():
+				s.ReasonCode, s.Cause = "", n.putsOff
 			case n.isBusy:
 				s.ReasonCode = ""
 			case !n.isOff:

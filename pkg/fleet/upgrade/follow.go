@@ -5,12 +5,12 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"maps"
 	"slices"
 	"sync"
 	"time"
 
 	"github.com/corebox-os/corebox/pkg/control/rollout"
+	"github.com/corebox-os/corebox/pkg/control/runner"
 	"github.com/corebox-os/corebox/pkg/control/upgrades"
 	"github.com/corebox-os/corebox/pkg/fleet/driver"
 	"github.com/corebox-os/corebox/pkg/model/errcode"
@@ -28,7 +28,6 @@ const (
 var (
 	errInterrupted = errors.New("interrupted")
 	errPaused      = errors.New("upgrades are paused; 'nodectl upgrade --resume' goes on")
-	errNoDriver    = errors.New("the replicas now run a release that cannot carry an upgrade on")
 )
 
 // follow prints what the cluster does about some orders, unless the command is not to wait.
@@ -65,24 +64,35 @@ func (c *command) drive(ctx context.Context, order upgrades.Order, reason error,
 		if !order.GoesBack {
 			tasks.Go(func() { c.stopAtPause(ctx, stop) })
 		}
-		cluster, err := c.site.Mirror(ctx, &tasks)
-		if err != nil {
-			return err
-		}
-		save := func(_ context.Context, before, after upgrades.State) (int64, error) {
-			if !before.Equal(after) {
-				each(after)
-			}
-			return 0, nil
-		}
-		d := driver.Driver{Options: driver.Options{StagesEarly: true}, Cluster: cluster, Updaters: c.site, Open: c.metered(bundles, order), Save: save}
-		err = d.Run(ctx, state, maps.Clone(c.sightings))
+		d := driver.New(driver.Options{StagesEarly: true}, c.site, c.metered(bundles, order), c.sightings)
+		err := driveInMemory(ctx, d, c.site, state, each)
 		return cmp.Or(context.Cause(ctx), err)
 	})
 	if ctx.Err() != nil {
 		return fmt.Errorf("%w; a node that has received %s goes on by itself, and falls back if that fails; repeat this command to follow it and to upgrade the rest", errInterrupted, order.Version())
 	}
 	return err
+}
+
+// driveInMemory runs a driver without an election, and passes each new state to each.
+func driveInMemory(ctx context.Context, d *driver.Driver, site Site, state upgrades.State, each func(upgrades.State)) error {
+	var view *driver.View
+	follow := func(ctx context.Context, post func(runner.Outcome)) error {
+		site.Follow(ctx, func(v driver.View) { post(func() { view = &v }) })
+		return ctx.Err()
+	}
+	return runner.Loop{Follow: follow}.Run(ctx, func(m runner.Moment) runner.Steps {
+		if view == nil {
+			return runner.Steps{}
+		}
+		next, steps := d.Decide(m.Now, state, *view)
+		if !next.Equal(state) {
+			each(next)
+			steps.WakeIn(0)
+		}
+		state = next
+		return steps
+	})
 }
 
 // stopAtPause lets an operator's pause stop the workstation too.
@@ -95,18 +105,6 @@ func (c *command) stopAtPause(ctx context.Context, stop context.CancelCauseFunc)
 			stop(fmt.Errorf("%w; then repeat this command", errPaused))
 		}
 	})
-}
-
-// hasLostDrivers reports whether all replicas have gone back to version.Previous.
-func (c *command) hasLostDrivers(ctx context.Context) bool {
-	ctx, cancel := context.WithTimeout(ctx, storeTimeout)
-	defer cancel()
-	for _, n := range c.replicas() {
-		if !cannotTakeOrders(driver.Look(ctx, c.site, n)) {
-			return false
-		}
-	}
-	return true
 }
 
 type reporter struct {
@@ -154,9 +152,6 @@ func (r *reporter) run(ctx context.Context, source func(context.Context, func(up
 			asksAgain = true
 		case state = <-states:
 			silence.Reset(patience)
-		}
-		if asksAgain && !r.drives && state.Driver == "" && r.hasLostDrivers(ctx) {
-			return errNoDriver
 		}
 		if isOver, err := r.see(ctx, state, asksAgain); isOver {
 			return err

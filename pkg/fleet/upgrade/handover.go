@@ -12,7 +12,6 @@ import (
 	"github.com/corebox-os/corebox/pkg/base/size"
 	"github.com/corebox-os/corebox/pkg/cluster/registry"
 	"github.com/corebox-os/corebox/pkg/control/upgrades"
-	"github.com/corebox-os/corebox/pkg/fleet/driver"
 	"github.com/corebox-os/corebox/pkg/model/errcode"
 )
 
@@ -36,7 +35,7 @@ func (c *command) replicas() (replicas []registry.Entry) {
 	return replicas
 }
 
-// obstacle returns a cannotDrive, or nil. A replica of version.Previous would leave an upgrade without a driver once it were the last to run.
+// obstacle returns a cannotDrive, or nil.
 func (c *command) obstacle() error {
 	if c.site.Replicas() == nil {
 		return cannotDrive{errNoCluster}
@@ -44,33 +43,18 @@ func (c *command) obstacle() error {
 	if c.storeErr != nil {
 		return cannotDrive{c.storeErr}
 	}
-	for _, n := range c.replicas() {
-		if cannotTakeOrders(c.sightings[n.Name]) {
-			return cannotDrive{fmt.Errorf("the replica on %s runs a release that cannot carry an upgrade on", n.Name)}
-		}
-	}
 	if len(c.replicas()) == 0 {
 		return cannotDrive{errors.New("no replica responds")}
 	}
 	return nil
 }
 
-// drivers returns the replicas that take orders now. They go on with an upgrade even beside one that cannot.
-func (c *command) drivers() []registry.Entry {
-	if c.site.Replicas() == nil || c.storeErr != nil {
-		return nil
-	}
-	return slices.DeleteFunc(c.replicas(), func(n registry.Entry) bool { return cannotTakeOrders(c.sightings[n.Name]) })
-}
-
-func cannotTakeOrders(s driver.Sighting) bool { return s.Err == nil && !s.Facts.TakesOrders }
-
 // order makes a request of the first replica that can be reached.
 func (c *command) order(ctx context.Context, r upgrades.Request) (orders upgrades.Orders, err error) {
-	if len(c.drivers()) == 0 {
-		return orders, c.obstacle()
+	if err := c.obstacle(); err != nil {
+		return orders, err
 	}
-	for _, n := range c.drivers() {
+	for _, n := range c.replicas() {
 		orders, err = c.site.Replicas().Order(ctx, n.Node, r)
 		if err == nil || nodeapi.HasResponded(err) && !errors.Is(err, errcode.NoBundle) {
 			break

@@ -12,12 +12,12 @@ import (
 	"path"
 	"slices"
 	"strings"
-	"sync"
 	"time"
 
 	"github.com/corebox-os/corebox/pkg/app/client/nodeapi"
 	"github.com/corebox-os/corebox/pkg/base/openssh"
 	"github.com/corebox-os/corebox/pkg/cluster/registry"
+	"github.com/corebox-os/corebox/pkg/control/pools"
 	"github.com/corebox-os/corebox/pkg/control/upgrades"
 	"github.com/corebox-os/corebox/pkg/disk/kargs"
 	"github.com/corebox-os/corebox/pkg/fleet/driver"
@@ -73,7 +73,7 @@ curl -fs --unix-socket "$1" http://updated/v1/status || true`
 		return f, nodeapi.Failure{Text: control.ErrNotRunning.Error(), Code: errcode.NoUpdater}.Err()
 	}
 	f.CommandLine, f.Publisher, f.SecureBoot = commandLine, publisher != "", slices.Contains(strings.Fields(commandLine), kargs.Signed)
-	f.TakesDeltas, f.TakesOrders = true, true
+	f.TakesOrders = true
 	return f, nil
 }
 
@@ -96,8 +96,8 @@ func (h Host) Apply(ctx context.Context, _ registry.Node, o nodeapi.UpgradeOrder
 }
 
 // Command implements Site.
-func (h Host) Command(ctx context.Context, _ registry.Node, verb string) error {
-	return h.do(ctx, control.Command{Verb: verb, Reboot: "now"})
+func (h Host) Command(ctx context.Context, _ registry.Node, c nodeapi.UpdaterCommand) error {
+	return h.do(ctx, control.Command{Verb: c.Verb, Reboot: "now"})
 }
 
 func (h Host) do(ctx context.Context, command control.Command) error {
@@ -122,11 +122,11 @@ func (h Host) Confirm(ctx context.Context, _ registry.Node) error {
 	return err
 }
 
-// Mirror implements Site.
-func (h Host) Mirror(context.Context, *sync.WaitGroup) (driver.Cluster, error) { return h, nil }
-
-// View implements driver.Cluster.
-func (h Host) View() (driver.View, <-chan struct{}) { return driver.View{Nodes: h.entries()}, nil }
+// Follow implements Site.
+func (h Host) Follow(ctx context.Context, each func(driver.View)) {
+	each(driver.View{Cluster: pools.Cluster{Nodes: h.entries()}})
+	<-ctx.Done()
+}
 
 // Replicas implements Site.
 func (Host) Replicas() Replicas { return nil }

@@ -5,13 +5,12 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"sync"
 	"time"
 
-	"go.etcd.io/etcd/api/v3/mvccpb"
 	clientv3 "go.etcd.io/etcd/client/v3"
 
 	"github.com/corebox-os/corebox/pkg/app/client/nodeapi"
+	"github.com/corebox-os/corebox/pkg/base/clock"
 	"github.com/corebox-os/corebox/pkg/cluster/keyspace"
 	"github.com/corebox-os/corebox/pkg/cluster/mirror"
 	"github.com/corebox-os/corebox/pkg/cluster/registry"
@@ -27,8 +26,8 @@ type Site interface {
 	Nodes(context.Context) ([]registry.Entry, error)
 	// Confirm tells a node that it is up to date.
 	Confirm(context.Context, registry.Node) error
-	// Mirror returns the nodes as the driver sees them. Its tasks end with the context.
-	Mirror(context.Context, *sync.WaitGroup) (driver.Cluster, error)
+	// Follow calls each with the nodes as the driver sees them, now and at every change, until the context ends.
+	Follow(ctx context.Context, each func(driver.View))
 
 	// Replicas returns nil for a site that has none.
 	Replicas() Replicas
@@ -40,8 +39,6 @@ type Replicas interface {
 	Read(context.Context) (upgrades.State, error)
 	Keep(ctx context.Context, replica registry.Node, b upgrades.Bundle, content io.Reader) error
 	Order(ctx context.Context, replica registry.Node, r upgrades.Request) (upgrades.Orders, error)
-	// Remember stores an operator's strategy without the help of a replica.
-	Remember(ctx context.Context, options map[string]string) error
 	// Watch calls each at every change, until the context ends.
 	Watch(ctx context.Context, each func(upgrades.State))
 }
@@ -74,9 +71,9 @@ func (c Cluster) Confirm(ctx context.Context, n registry.Node) error {
 	return err
 }
 
-// Mirror implements Site.
-func (c Cluster) Mirror(ctx context.Context, tasks *sync.WaitGroup) (driver.Cluster, error) {
-	return driver.Follow(ctx, c.Store, tasks, false)
+// Follow implements Site.
+func (c Cluster) Follow(ctx context.Context, each func(driver.View)) {
+	driver.Follow(ctx, c.Store, each)
 }
 
 // Replicas implements Site.
@@ -91,7 +88,7 @@ func (c Cluster) Read(ctx context.Context) (upgrades.State, error) {
 	}
 	state, err := read()
 	if err != nil {
-		state, _ = read(clientv3.WithSerializable()) // the first error says more
+		state, _ = read(keyspace.Stale()) // the first error says more
 		return state, fmt.Errorf("the store has no quorum: %w", err)
 	}
 	return state, nil
@@ -108,30 +105,18 @@ func (c Cluster) Order(ctx context.Context, replica registry.Node, r upgrades.Re
 	return nodeapi.OrderUpgrade.Value(ctx, c.Transport, replica, requestTimeout, nodeapi.Payload[upgrades.Request]{Body: r})
 }
 
-// Remember implements Replicas.
-func (c Cluster) Remember(ctx context.Context, options map[string]string) error {
-	_, err := upgrades.Submit(ctx, c.Store, upgrades.Request{Verb: upgrades.Adjust, Options: options}, c.User, func(upgrades.Orders) error { return nil })
-	return err
-}
-
 // Watch implements Replicas. It outlasts the reboots of the replicas, and of the node that relays.
 func (c Cluster) Watch(ctx context.Context, each func(upgrades.State)) {
-	var state upgrades.State
-	mirror.Follow(ctx, c.Store, keyspace.Prefix(layout.Upgrades), mirror.Follower{
-		Load: func() (func(*mvccpb.KeyValue), func()) {
-			fresh := upgrades.NewState()
-			commit := func() {
-				state = fresh
-				each(state.Clone())
-			}
-			return func(kv *mvccpb.KeyValue) { fresh.Put(string(kv.Key), kv.Value, kv.ModRevision) }, commit
-		},
-		Change: func(events []*mvccpb.Event) {
-			for _, e := range events {
-				state.Put(string(e.Kv.Key), e.Kv.Value, e.Kv.ModRevision)
-			}
+	clock.Retry(ctx, func() error {
+		var state upgrades.State
+		stored := keyspace.NewCopy(state.Bindings()...)
+		stored.Ranges = []keyspace.Range{keyspace.Prefix(layout.Upgrades)} // one watch, so each transaction arrives whole
+		if err := stored.Load(ctx, c.Store, keyspace.Stale()); err != nil {
+			return err
+		}
+		return mirror.Keep(ctx, c.Store, stored, func() error {
 			each(state.Clone())
-		},
-		Failed: func(error) {}, // that is expected while a replica reboots
-	})
+			return nil
+		})
+	}, func(error) {}) // that is expected while a replica reboots
 }

@@ -54,7 +54,7 @@ type command struct {
 	sightings map[string]driver.Sighting
 }
 
-// replicaGrace is how long a command in a hurry waits for further replicas, once one takes orders.
+// replicaGrace is how long a command in a hurry waits for further replicas, once one has responded.
 const replicaGrace = 300 * time.Millisecond
 
 // begin asks the store and all nodes.
@@ -81,7 +81,7 @@ func begin(ctx context.Context, site Site, o Options) (*command, error) {
 		asking.Go(func() {
 			defer func() { <-slots }()
 			s := driver.Look(looking, site, n)
-			if o.hurries && s.Err == nil && s.Facts.TakesOrders {
+			if o.hurries && s.Err == nil {
 				time.AfterFunc(replicaGrace, stopLooking)
 			}
 			mu.Lock()
@@ -156,7 +156,7 @@ func (c *command) carryOut(ctx context.Context, request upgrades.Request, draft 
 	}
 	order := draft.Upgrades[upgrades.Release]
 	earlierHalt := c.checkEarlierCanaries(order, p)
-	if earlierHalt != nil && !c.state.Orders.Upgrades[upgrades.Release].IsOf(order.Images) { // the canary may have been the last old replica
+	if earlierHalt != nil && !c.state.Orders.Upgrades[upgrades.Release].IsOf(order.Images) { // the cluster does not know of that canary
 		return earlierHalt
 	}
 	orders, err := h.run(ctx, request)
@@ -177,7 +177,7 @@ func (c *command) carryOut(ctx context.Context, request upgrades.Request, draft 
 	case c.state.Orders.IsPaused:
 		return fmt.Errorf("upgrades are paused, and %w", reason)
 	}
-	c.remember(ctx)
+	c.remember(ctx, request)
 	if !p.hasWork() {
 		return refusalOf(p.refusals, len(p.standings))
 	}
@@ -206,12 +206,12 @@ func (c *command) checkEarlierCanaries(order upgrades.Order, p plan) error {
 	return nil
 }
 
-// remember stores the strategy for a cluster that cannot drive yet.
-func (c *command) remember(ctx context.Context) {
-	if len(c.Strategy) == 0 {
+// remember stores the strategy in a cluster that cannot take the release.
+func (c *command) remember(ctx context.Context, r upgrades.Request) {
+	if len(r.Options) == 0 {
 		return
 	}
-	if err := c.site.Replicas().Remember(ctx, c.Strategy); err != nil {
+	if _, err := c.order(ctx, upgrades.Request{Verb: upgrades.Adjust, Options: r.Options}); err != nil {
 		c.Say("warning: the cluster does not remember these options: " + err.Error())
 	}
 }

@@ -45,8 +45,6 @@ func with2(t *testing.T, earlier ...string) Options {
 	return with(t, []string{slotOf(t, "2").Dir}, earlier...)
 }
 
-func ofPreviousRelease(n *node) { n.facts.TakesOrders = false }
-
 func TestTheCommandHandsOverOnceAndFollows(t *testing.T) {
 	one := slotOf(t, "1")
 	o := with2(t, one.Dir)
@@ -92,30 +90,25 @@ func TestTheWorkstationDrivesIfTheClusterCannot(t *testing.T) {
 	need.Long(t) // to make keys
 	o := with2(t)
 	o.Strategy = strategy("canary=1", "soak=10m")
-	for want, obstacle := range map[string]func(*fleet){
-		"the replica on a runs a release that cannot": func(f *fleet) { f.set("abcde", ofPreviousRelease) },
-		"c cannot keep the release: no space":         func(f *fleet) { f.keepErr = nodeapi.Failure{Text: "no space", Code: errcode.TooLarge}.Err() },
-	} {
-		simulate(t, 5, func(t *testing.T, f *fleet) {
-			obstacle(f)
-			f.set("d", func(n *node) { n.facts.Status.NextWindow = time.Now().Add(time.Hour) })
-			began := time.Now()
-			require.Regexp(t, "(?s)has to keep running, because "+want+".*d: reboots into 2 in its window.*1 of 5 nodes still have to reboot.*<nil>$", f.run(Run, o))
-			require.Greater(t, time.Since(began), 10*time.Minute)
-			require.Equal(t, "22212", f.versions())
-			require.Equal(t, "22222", f.after(time.Hour), "although the workstation has gone")
-			require.Empty(t, f.state.Orders.Upgrades)
-			require.Equal(t, 10*time.Minute, f.state.Orders.Strategy.Soak)
-		})
-	}
+	simulate(t, 5, func(t *testing.T, f *fleet) {
+		f.fillDisks()
+		f.set("d", func(n *node) { n.facts.Status.NextWindow = time.Now().Add(time.Hour) })
+		began := time.Now()
+		require.Regexp(t, "(?s)has to keep running, because c cannot keep the release: no space.*d: reboots into 2 in its window.*1 of 5 nodes still have to reboot.*<nil>$", f.run(Run, o))
+		require.Greater(t, time.Since(began), 10*time.Minute)
+		require.Equal(t, "22212", f.versions())
+		require.Equal(t, "22222", f.after(time.Hour), "although the workstation has gone")
+		require.Empty(t, f.state.Orders.Upgrades)
+		require.Equal(t, 10*time.Minute, f.state.Orders.Strategy.Soak)
+	})
 }
 
 func TestAFailureStopsTheCommand(t *testing.T) {
 	need.Long(t) // to make keys
 	o := with2(t)
-	for _, driven := range []func(*node){func(*node) {}, func(n *node) { n.facts.TakesOrders = n.Name != "c" }} {
+	for _, driven := range []func(*fleet){func(*fleet) {}, (*fleet).fillDisks} {
 		simulate(t, 4, func(t *testing.T, f *fleet) {
-			f.set("abcd", driven)
+			driven(f)
 			f.set("b", func(n *node) { n.failsWith = "2" })
 			f.set("d", func(n *node) { n.facts.Status.Other.Version, n.facts.Status.Other.Status = "0", "good" })
 			require.Regexp(t, "\nb: 2 has failed, and the node is back on 1: boxd says: s3cret; no further node was upgraded; ship a newer.*--rollback.*--retry", f.run(Run, o))
@@ -147,7 +140,7 @@ func TestEachPlatformGetsItsImage(t *testing.T) {
 func TestWhatChangesNothing(t *testing.T) {
 	o := with2(t)
 	for want, change := range map[string]func(*node){
-		"by way of 0.10.0":                 func(n *node) { n.facts.TakesDeltas = n.Name != "b" },
+		"by way of 0.10.0":                 func(n *node) { n.facts.TakesOrders = n.Name != "b" },
 		"it runs 3, which is newer than 2": func(n *node) { n.facts.Status.Running.Version = "3" },
 		"another build":                    func(n *node) { n.facts.Status.Running.Version, n.facts.CommandLine = "2", "roothash=other" },
 		"needs an image for arm64/metal":   func(n *node) { n.facts.Status.Platform = "arm64/metal" },

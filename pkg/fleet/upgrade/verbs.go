@@ -91,10 +91,7 @@ func RollBack(ctx context.Context, site Site, o Options) error {
 		return err
 	}
 	version := c.newestVersion()
-	var reason error
-	if len(c.drivers()) == 0 {
-		reason = c.obstacle()
-	}
+	reason := c.obstacle()
 	name, isOrdered := c.state.Latest()
 	ordered := c.state.Orders.Upgrades[name].Version()
 	switch {
@@ -120,11 +117,7 @@ func RollBack(ctx context.Context, site Site, o Options) error {
 			return err
 		}
 		c.Say(fmt.Sprintf("the cluster takes %s back, and goes on without this command", version))
-		reason = c.follow(ctx, orders, name, planned)
-		if !errors.Is(reason, errNoDriver) {
-			return reason
-		}
-		clear(c.sightings) // they are from before the rollback
+		return c.follow(ctx, orders, name, planned)
 	}
 	own := upgrades.NewState()
 	own.Orders.Upgrades = map[string]upgrades.Order{upgrades.Release: {Images: []upgrades.Image{{Version: version}}, Strategy: c.state.Orders.Strategy}}

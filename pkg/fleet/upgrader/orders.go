@@ -4,16 +4,15 @@ package upgrader
 
 import (
 	"context"
-	"encoding/json"
 	"errors"
 	"slices"
 	"time"
 
 	clientv3 "go.etcd.io/etcd/client/v3"
 
+	"github.com/corebox-os/corebox/pkg/cluster/keyspace"
 	"github.com/corebox-os/corebox/pkg/cluster/local"
 	"github.com/corebox-os/corebox/pkg/cluster/mirror"
-	"github.com/corebox-os/corebox/pkg/control/keys"
 	"github.com/corebox-os/corebox/pkg/control/upgrades"
 	"github.com/corebox-os/corebox/pkg/model/errcode"
 	"github.com/corebox-os/corebox/pkg/model/layout"
@@ -53,15 +52,11 @@ func (r Replica) checkBundles(order upgrades.Order) error {
 
 // keepBundles copies those of the release from the other replicas, deletes the rest, and waits for a reason to do that again.
 func (r Replica) keepBundles(ctx context.Context, store *clientv3.Client) error {
-	reply, err := keys.Commit(ctx, store, nil, clientv3.OpGet(layout.UpgradeOrders, clientv3.WithSerializable()))
+	orders, err := upgrades.OrdersKey.Read(ctx, store, keyspace.Stale()) // nobody acts on orders that are damaged
 	if err != nil {
 		return err
 	}
-	var orders upgrades.Orders
-	for _, kv := range reply.Responses[0].GetResponseRange().Kvs {
-		_ = json.Unmarshal(kv.Value, &orders) // nobody acts on orders that are damaged
-	}
-	order := orders.Upgrades[upgrades.Release]
+	order := orders.Value.Upgrades[upgrades.Release]
 	used := map[string]bool{}
 	for _, b := range order.Bundles() {
 		used[b.Digest] = true
@@ -78,7 +73,7 @@ func (r Replica) keepBundles(ctx context.Context, store *clientv3.Client) error 
 	}
 	ctx, cancel := context.WithTimeout(ctx, interval)
 	defer cancel()
-	err = mirror.Await(ctx, store, reply.Header.Revision, layout.UpgradeOrders)
+	err = mirror.Await(ctx, store, orders.ReadAt, layout.UpgradeOrders)
 	if ctx.Err() != nil {
 		return nil
 	}

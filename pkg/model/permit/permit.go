@@ -25,6 +25,8 @@ type Disruption struct {
 	IsTrial bool
 	// IsRepair says that it reverts or repairs something. It may take the last working instance of a service.
 	IsRepair bool
+	// IsEnding says that the node is back from it, and that its services are still starting.
+	IsEnding bool
 }
 
 // interrupts reports whether a disruption of a whole node would cut another short.
@@ -105,7 +107,7 @@ func (r *Refusal) Error() string { return "waits " + r.Reason }
 // Ask returns nil if a disruption may begin now. The disruption is not among f.UnderWay.
 func (f Facts) Ask(d Disruption) *Refusal {
 	for _, other := range f.UnderWay {
-		if d.interrupts(other) || other.interrupts(d) {
+		if !other.IsEnding && (d.interrupts(other) || other.interrupts(d)) {
 			return &Refusal{Reason: "for " + other.What, Passes: true}
 		}
 	}

@@ -54,18 +54,15 @@ func runRollouts(ctx context.Context, env *Env) error {
 		return err
 	}
 	defer func() { _ = store.Close() }() // nothing uses it any more
+	elections := runner.Runner{Store: store, Node: env.Name, TTL: leaseTTL, Log: env.Log}
 	var images sync.WaitGroup
 	defer images.Wait()
 	images.Go(func() { newBlobServer(env, store).KeepImages(ctx) })
-	replica := runner.Runner{Store: store, Node: env.Name, TTL: leaseTTL, Log: env.Log}
 	updates := autoupdate.Controller(autoupdate.Replica{Access: access, Nodes: nodeapi.HTTP{Access: access}, Cache: env.Root.Path("/var/cache/corebox"), Log: env.Log})
-	images.Go(func() { // TEMPORARY: updates belongs among the controllers of the coordinator's election
-		replica.Run(ctx, runner.Election{Leader: "/corebox/auto-update", Controllers: []runner.Controller{updates}})
-	})
-	images.Go(func() { replica.Run(ctx, followRepository(env, access)) })
+	images.Go(func() { elections.Run(ctx, followRepository(env, access)) })
 	images.Go(func() { saveCluster(ctx, env, store) })
-	images.Go(func() { upgraderOf(env).Run(ctx, store, leaseTTL) })
-	coordinator.Run(ctx, store, env.Name, leaseTTL, env.Log)
+	images.Go(func() { upgraderOf(env).Run(ctx, elections) })
+	elections.Run(ctx, coordinator.Election(env.Log, updates))
 	return nil
 }
 

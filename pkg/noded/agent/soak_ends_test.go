@@ -22,7 +22,7 @@ func TestACanaryChecksItselfAtTheEndOfItsSoak(t *testing.T) {
 	t.Setenv("PATH", "/usr/bin:/bin") // for the shell
 	const key = layout.UpgradeCourses + upgrades.Release
 	course := upgrades.Course{Course: rollout.Course{Batch: rollout.Batch{Nodes: []string{f.Name}, IsCanary: true, Soaks: true}}}
-	get(f.Store.Put(t.Context(), key, upgrades.Encode(course)))
+	get(f.Store.Put(t.Context(), key, string(upgrades.Courses.At("").Put(course).ValueBytes())))
 	f.write(health.Dirs[0]+"/shop", "test ! -e "+f.Root.Path("/bad"))
 	f.session.set(&Session{})
 	f.Report("first health checks", notYetSeen("first health checks", finding.HealthCheck))
@@ -31,7 +31,7 @@ func TestACanaryChecksItselfAtTheEndOfItsSoak(t *testing.T) {
 
 	f.write("/bad", "")
 	course.Batch.Closes = true
-	get(f.Store.Put(t.Context(), key, upgrades.Encode(course)))
+	get(f.Store.Put(t.Context(), key, string(upgrades.Courses.At("").Put(course).ValueBytes())))
 	await(f.observations, func(o registry.Observations) bool { return o.SoakChecks[key] })
 	require.Contains(t, status(f.Env, ""), `"failed health checks: shop"`)
 }

@@ -57,9 +57,9 @@ func TestAnUpgradeThatEndsSendsOneMessage(t *testing.T) {
 	store := func(attempt int, course upgrades.Course) {
 		order := upgrades.Order{Attempt: attempt, Images: []upgrades.Image{{Version: strconv.Itoa(attempt)}}}
 		course.Attempt = attempt
-		f.put(layout.UpgradeOrders, upgrades.Encode(upgrades.Orders{Upgrades: map[string]upgrades.Order{upgrades.Release: order}}))
-		f.put(layout.UpgradeRecords+"a", upgrades.Encode(upgrades.Record{Upgrade: upgrades.Release, Attempt: attempt, Standing: upgrades.Current}))
-		f.put(layout.UpgradeCourses+upgrades.Release, upgrades.Encode(course))
+		f.put(layout.UpgradeOrders, string(upgrades.OrdersKey.Put(upgrades.Orders{Upgrades: map[string]upgrades.Order{upgrades.Release: order}}).ValueBytes()))
+		f.put(layout.UpgradeRecords+"a", string(upgrades.Records.At("").Put(upgrades.Record{Upgrade: upgrades.Release, Attempt: attempt, Standing: upgrades.Current}).ValueBytes()))
+		f.put(layout.UpgradeCourses+upgrades.Release, string(upgrades.Courses.At("").Put(course).ValueBytes()))
 	}
 	a := f.replica("a")
 	store(1, upgrades.Course{Course: rollout.Course{Phase: rollout.Done}})

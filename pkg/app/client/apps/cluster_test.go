@@ -28,6 +28,7 @@ import (
 	"github.com/corebox-os/corebox/pkg/cluster/registry"
 	"github.com/corebox-os/corebox/pkg/cluster/storetest"
 	"github.com/corebox-os/corebox/pkg/control/rollout"
+	"github.com/corebox-os/corebox/pkg/control/runner"
 	"github.com/corebox-os/corebox/pkg/fleet/coordinator"
 	"github.com/corebox-os/corebox/pkg/model/finding"
 	"github.com/corebox-os/corebox/pkg/model/layout"
@@ -104,7 +105,9 @@ func newCluster(t *testing.T) *cluster {
 		}
 		c.boot(name)
 	}
-	c.running.Go(func() { coordinator.Run(t.Context(), c.store, "n1", time.Hour, storetest.Quiet()) })
+	c.running.Go(func() {
+		runner.Runner{Store: c.store, Node: "n1", TTL: time.Hour, Log: storetest.Quiet()}.Run(t.Context(), coordinator.Election(storetest.Quiet()))
+	})
 	return c
 }
 

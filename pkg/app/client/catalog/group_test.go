@@ -19,6 +19,7 @@ import (
 	"github.com/corebox-os/corebox/pkg/cluster/storetest"
 	"github.com/corebox-os/corebox/pkg/control/keys"
 	"github.com/corebox-os/corebox/pkg/control/rollout"
+	"github.com/corebox-os/corebox/pkg/control/runner"
 	"github.com/corebox-os/corebox/pkg/fleet/coordinator"
 	"github.com/corebox-os/corebox/pkg/model/layout"
 )
@@ -55,7 +56,9 @@ func newFleet(t *testing.T, nodes int) *fleet {
 		f.put(layout.Nodes+name, fmt.Sprintf(`{"name":%q}`, name))
 		f.put(layout.Live+name, `{"compose":9}`)
 		running.Go(func() { follower.Follow(t.Context(), shared, name, f.machine(), storetest.Quiet()) })
-		running.Go(func() { coordinator.Run(t.Context(), shared, name, time.Hour, storetest.Quiet()) })
+		running.Go(func() {
+			runner.Runner{Store: shared, Node: name, TTL: time.Hour, Log: storetest.Quiet()}.Run(t.Context(), coordinator.Election(storetest.Quiet()))
+		})
 	}
 	return f
 }

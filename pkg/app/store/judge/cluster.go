@@ -10,10 +10,14 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/corebox-os/corebox/pkg/base/span"
+
 	"github.com/corebox-os/corebox/pkg/base/version"
 	"github.com/corebox-os/corebox/pkg/cluster/registry"
 	"github.com/corebox-os/corebox/pkg/control/rollout"
+	"github.com/corebox-os/corebox/pkg/model/baseline"
 	"github.com/corebox-os/corebox/pkg/model/finding"
+	"github.com/corebox-os/corebox/pkg/model/permit"
 	"github.com/corebox-os/corebox/pkg/model/project"
 )
 
@@ -58,13 +62,17 @@ func GroupOnNode(group string, node registry.Entry) []finding.Finding {
 // Return judges a node that is back from a reboot. It returns the problems that are new, and what says that the node has
 // yet to look at its containers.
 func Return(before, now registry.Entry) []finding.Finding {
-	old := Node(before.Name, before.Status)
+	var old []string
+	for _, f := range Node(before.Name, before.Status) {
+		if f.Severity == finding.Problem {
+			old = append(old, f.ID())
+		}
+	}
 	return slices.DeleteFunc(Node(now.Name, now.Status), func(f finding.Finding) bool {
 		if f.Severity == finding.Pending {
 			return !f.Conceals(finding.Scope{Kind: finding.Workload})
 		}
-		isOld := slices.ContainsFunc(old, func(o finding.Finding) bool { return o.Severity == finding.Problem && o.ID() == f.ID() })
-		return isOld || f.Severity == finding.Warning
+		return f.Severity == finding.Warning || !baseline.Excusing(old...).Expects(f.ID())
 	})
 }
 
@@ -86,6 +94,9 @@ func Groups(groups []rollout.Status, imageWarnings map[string]map[string]string)
 		if g.Halted() {
 			own = append(own, halt(g))
 		}
+		if g.Wait.IsLong {
+			own = append(own, longWait(g.Wait))
+		}
 		if tolerated := g.Budget > 0 && g.Phase == rollout.Done && len(g.With(rollout.Failed)) > 0; tolerated || g.OnPause {
 			own = append(own, finding.Finding{Kind: finding.Rollout, Severity: finding.Warning, Cause: g.Summary()})
 		}
@@ -96,6 +107,13 @@ func Groups(groups []rollout.Status, imageWarnings map[string]map[string]string)
 		}
 	}
 	return all
+}
+
+// longWait has no override of its own: a turn waits only for another disruption, which its owner can end.
+func longWait(w rollout.Wait) finding.Finding {
+	cause := fmt.Sprintf("%s has waited over %s %s", w.Node, span.Format(permit.LongWait), w.Reason)
+	remedy := finding.Suggest("it goes on when that has ended; %s or %s ends a rollout", finding.Appctl("rollback", ""), finding.Nodectl("group", "rollback"))
+	return finding.Finding{Kind: finding.Rollout, Subject: finding.Subject{Name: "wait"}, Cause: cause, Remedy: remedy}
 }
 
 func givenUp(g rollout.Status) finding.Finding {

@@ -21,6 +21,7 @@ import (
 	"github.com/corebox-os/corebox/pkg/cluster/registry"
 	"github.com/corebox-os/corebox/pkg/control/keys"
 	"github.com/corebox-os/corebox/pkg/control/rollout"
+	"github.com/corebox-os/corebox/pkg/model/baseline"
 	"github.com/corebox-os/corebox/pkg/model/gitsource"
 	"github.com/corebox-os/corebox/pkg/model/layout"
 	"github.com/corebox-os/corebox/pkg/model/project"
@@ -124,7 +125,8 @@ func (m *Cache) StateAt(now time.Time) rollout.State {
 	s := rollout.State{Groups: m.Groups, Rollouts: m.Rollouts, Pauses: m.Pauses}
 	for _, name := range slices.Sorted(maps.Keys(m.Nodes)) {
 		n := rollout.Node{Name: name, Labels: m.Nodes[name].Labels}
-		_, n.Online = m.Live[name]
+		status, isLive := m.Live[name]
+		n.Online, n.HasProblem = isLive, len(baseline.Problems(status.Findings)) > 0
 		if p, reported := m.Progress[name]; reported {
 			n.Progress, n.Age = &p, now.Sub(m.Versions[layout.Progress+name].Seen)
 		}

@@ -21,20 +21,3 @@ func WithRevision(ctx context.Context, r rollout.Revision) context.Context {
 func WithOptions(ctx context.Context, r rollout.Revision) context.Context {
 	return events.With(ctx, events.Event{Detail: fmt.Sprintf("options of revision %d: %v", r.Number, r.Strategy)})
 }
-
-// WithOutcome describes the write of a rollout, if that has ended or failed with it. The failure's reason is left out, because
-// it may quote a service's output.
-func WithOutcome(ctx context.Context, group string, before, now rollout.Rollout) context.Context {
-	isKnown := before.Phase == now.Phase && before.Target.Is(now.Target)
-	if isKnown || now.Phase == rollout.Rolling {
-		return ctx
-	}
-	e := events.Event{Verb: "rollout", Target: "group/" + group, Result: events.OK, Detail: fmt.Sprintf("revision %d, %s", now.Target.Number, now.Phase)}
-	if now.Halted() {
-		e.Result = events.Failed
-	}
-	if now.Failure != nil {
-		e.Detail += ", failed on " + now.Failure.Node
-	}
-	return events.With(ctx, e)
-}
