@@ -2,7 +2,6 @@ package keyspace
 
 import (
 	"context"
-	"fmt"
 	"slices"
 
 	clientv3 "go.etcd.io/etcd/client/v3"
@@ -34,11 +33,7 @@ func (k Key[T]) Fetch(ctx context.Context, store clientv3.KV, options ...Option)
 
 // FetchValue is to Get what Fetch is to Read.
 func (k Key[T]) FetchValue(ctx context.Context, store clientv3.KV, options ...Option) (T, error) {
-	e, err := k.Fetch(ctx, store, options...)
-	if e.IsDamaged {
-		err = fmt.Errorf("cannot read %s: %w", k, ErrDamaged)
-	}
-	return e.Value, err
+	return k.valueOf(k.Fetch(ctx, store, options...))
 }
 
 // Fetch is to Entries what Key.Fetch is to Read.

@@ -2,6 +2,7 @@
 // Package layout has the table of the keys; a constant of the type Key or Map, beside the type of its value, opens one of its rows.
 //
 // A string or a []byte is stored as it is, and any other value as JSON. A read needs a quorum, unless it has the option Stale.
+// It is a transaction, which hides what the caller's role may not read; Query.Fetch describes the other kind.
 package keyspace
 
 import (
@@ -96,7 +97,10 @@ func (k Key[T]) Read(ctx context.Context, store clientv3.KV, options ...Option) 
 
 // Get returns the zero value for a key that does not exist, and ErrDamaged for a value that it cannot decode.
 func (k Key[T]) Get(ctx context.Context, store clientv3.KV, options ...Option) (T, error) {
-	e, err := k.Read(ctx, store, options...)
+	return k.valueOf(k.Read(ctx, store, options...))
+}
+
+func (k Key[T]) valueOf(e Entry[T], err error) (T, error) {
 	if e.IsDamaged {
 		err = fmt.Errorf("cannot read %s: %w", k, ErrDamaged)
 	}
@@ -127,25 +131,4 @@ func (k Key[T]) Create(ctx context.Context, store clientv3.KV, value T) error {
 		return nil
 	}
 	return err
-}
-
-// Change edits a value by compare-and-swap, and returns the result. edit may be called again, and gets the zero value for a key
-// that is absent or damaged. Nothing is written if edit fails, or leaves a valid value as it is.
-func (k Key[T]) Change(ctx context.Context, store clientv3.KV, edit func(*Entry[T]) error) (T, error) {
-	for {
-		e, err := k.Read(ctx, store)
-		if err != nil {
-			return e.Value, err
-		}
-		before := encode(e.Value)
-		if err := edit(&e); err != nil {
-			return e.Value, err
-		}
-		if e.Exists() && !e.IsDamaged && encode(e.Value) == before {
-			return e.Value, nil
-		}
-		if err := Commit(ctx, store, []Condition{k.Unchanged(e.Revision)}, k.Put(e.Value)); !errors.Is(err, ErrConflict) {
-			return e.Value, err
-		}
-	}
 }

@@ -1,18 +1,9 @@
-// Package keys names what the store has of groups, and reads it through a quorum.
+// Package keys names what the store has of groups, with the type of each value.
 // It runs on the workstation, on the replicas and on each node: every package that uses the keys of groups calls it.
 package keys
 
 import (
-	"context"
-	"encoding/json"
-	"errors"
-	"fmt"
-	"time"
-
-	clientv3 "go.etcd.io/etcd/client/v3"
-
 	"github.com/corebox-os/corebox/pkg/cluster/keyspace"
-	"github.com/corebox-os/corebox/pkg/cluster/registry"
 	"github.com/corebox-os/corebox/pkg/cluster/secret"
 	"github.com/corebox-os/corebox/pkg/control/rollout"
 	"github.com/corebox-os/corebox/pkg/model/gitsource"
@@ -77,51 +68,3 @@ func Definitions(group string) keyspace.Map[[]byte] {
 
 // Definition has a service's definition, or a project's Compose files.
 func Definition(group, id string) keyspace.Key[[]byte] { return Definitions(group).At(id) }
-
-// Unchanged is the condition that a key was last written at a revision, or is absent with 0.
-func Unchanged(key string, revision int64) clientv3.Cmp {
-	return clientv3.Compare(clientv3.ModRevision(key), "=", revision)
-}
-
-// Commit runs a transaction.
-func Commit(ctx context.Context, store clientv3.KV, conditions []clientv3.Cmp, ops ...clientv3.Op) (*clientv3.TxnResponse, error) {
-	return commitWithin(ctx, keyspace.Timeout, store, conditions, ops)
-}
-
-// ReadLarge is Commit for reads whose values may each have a megabyte. It allows for a slow link.
-func ReadLarge(ctx context.Context, store clientv3.KV, ops ...clientv3.Op) (*clientv3.TxnResponse, error) {
-	const perValue = 2 * time.Second
-	return commitWithin(ctx, keyspace.Timeout+time.Duration(len(ops)-1)*perValue, store, nil, ops)
-}
-
-func commitWithin(ctx context.Context, limit time.Duration, store clientv3.KV, conditions []clientv3.Cmp, ops []clientv3.Op) (*clientv3.TxnResponse, error) {
-	hasTime := ctx.Err() == nil // otherwise the store is not even asked
-	ctx, cancel := context.WithTimeout(ctx, limit)
-	defer cancel()
-	reply, err := store.Txn(ctx).If(conditions...).Then(ops...).Commit()
-	if hasTime && errors.Is(err, context.DeadlineExceeded) {
-		err = fmt.Errorf("cannot reach a quorum of the store within %v: %w", limit, err)
-	}
-	return reply, err
-}
-
-// Get returns nil for a key that does not exist.
-func Get(ctx context.Context, store clientv3.KV, key string, options ...clientv3.OpOption) ([]byte, error) {
-	reply, err := Commit(ctx, store, nil, clientv3.OpGet(key, options...))
-	if err != nil {
-		return nil, err
-	}
-	for _, kv := range reply.Responses[0].GetResponseRange().Kvs {
-		return kv.Value, nil
-	}
-	return nil, nil
-}
-
-// GetJSON leaves its result alone if the key does not exist.
-func GetJSON[T registry.Node | rollout.Group | rollout.Rollout | rollout.Progress | project.Terms](ctx context.Context, store clientv3.KV, key string, into *T) error {
-	value, err := Get(ctx, store, key)
-	if err != nil || value == nil {
-		return err
-	}
-	return json.Unmarshal(value, into)
-}

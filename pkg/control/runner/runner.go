@@ -43,7 +43,7 @@ func (r Runner) Run(ctx context.Context, e Election) {
 // campaign returns when the term has ended, or when there is a reason to look again.
 func (r Runner) campaign(ctx context.Context, e Election) error {
 	if e.Needs != "" {
-		needed, err := keyspace.Key[[]byte](e.Needs).Read(ctx, r.Store, clientv3.WithKeysOnly())
+		needed, err := keyspace.Key[[]byte](e.Needs).Read(ctx, r.Store, keyspace.NamesOnly())
 		if err != nil {
 			return err
 		}

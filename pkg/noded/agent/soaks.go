@@ -7,9 +7,7 @@ import (
 	"github.com/corebox-os/corebox/pkg/app/node/follower"
 	"github.com/corebox-os/corebox/pkg/app/node/workload"
 	"github.com/corebox-os/corebox/pkg/control/keys"
-	"github.com/corebox-os/corebox/pkg/control/rollout"
 	"github.com/corebox-os/corebox/pkg/model/finding"
-	"github.com/corebox-os/corebox/pkg/model/layout"
 	"github.com/corebox-os/corebox/pkg/model/project"
 	"github.com/corebox-os/corebox/pkg/node/provision"
 )
@@ -102,7 +100,6 @@ func (s soaks) watch(ctx context.Context, soak workload.Soak) ([]finding.Finding
 func (s soaks) isOver(ctx context.Context, group, digest string) bool {
 	ctx, cancel := context.WithTimeout(ctx, soakInterval)
 	defer cancel()
-	var r rollout.Rollout
-	err := keys.GetJSON(ctx, s.env.Store, layout.GroupRollouts+group, &r)
+	r, err := keys.Rollouts.At(group).Get(ctx, s.env.Store)
 	return err == nil && !r.HasCanary(s.env.Name, project.ParseAssignmentRef(digest))
 }

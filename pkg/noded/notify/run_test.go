@@ -126,7 +126,7 @@ func TestEachProblemArrivesOnce(t *testing.T) {
 	require.Equal(t, []string{"PROBLEM a: down: it is off, or cut off from the store\nNext, on your workstation: nodectl nodes"}, f.pass(b))
 
 	t.Log("it returns, and the store is full")
-	f.put(layout.Live+"a", `{"compose": 8}`)
+	f.put(layout.Live+"a", `{"compose": 9}`)
 	working := f.store.KV
 	f.store.KV = fullStore{working}
 	a = f.replica("a")

@@ -53,12 +53,9 @@ func TestTheExportReadsTheRowsThatAreSaved(t *testing.T) {
 	f.Store.KV = rowsRead{f.Store.KV, read}
 	e := export{store: f.Store, revision: v.Loaded, blobs: blobstore.Store{Root: f.Root}}
 	require.NoError(t, e.run(t.Context()))
-	if read[layout.Follow] { // one range has both
-		read[layout.FollowSettings], read[layout.FollowState] = true, true
-		delete(read, layout.Follow)
-	}
-	delete(read, "")               // the owner's own entries
-	delete(read, layout.FormatKey) // which is only checked
+	delete(read, "")                  // the owner's own entries
+	delete(read, layout.FollowLeader) // which is read with the state, and dropped
+	delete(read, layout.FormatKey)    // which is only checked
 
 	var saved []string
 	for _, row := range layout.Table() {

@@ -98,7 +98,7 @@ func (m *memo) lacking(wanted []rawKey) (ranges []keyspace.Range) {
 // read allows for a slow link, because each value may have a megabyte.
 func (m *memo) read(ctx context.Context, ranges []keyspace.Range) error {
 	const perValue = 2 * time.Second
-	const root keyspace.Map[[]byte] = "/"
+	root := keyspace.Map[[]byte]("/")
 	var found map[string][]byte
 	c := keyspace.NewCopy(root.Into(&found))
 	c.Ranges, c.Timeout = ranges, keyspace.Timeout+time.Duration(len(ranges)-1)*perValue
