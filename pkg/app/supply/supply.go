@@ -42,10 +42,7 @@ func GetImages(ctx context.Context, root local.Root, group string, services []pr
 		return err
 	}
 	for i, s := range services {
-		if s.Archive == nil {
-			continue
-		}
-		services[i], _, err = f.getArchive(ctx, s)
+		services[i], _, err = f.replicas.WithFiles(ctx, f.Group, s)
 		if err != nil {
 			return fmt.Errorf("cannot get the files of service %s: %w", s.Name, err)
 		}
@@ -105,12 +102,9 @@ func (f *Fetcher) Download(ctx context.Context, id string) (project.Service, err
 	if err != nil {
 		return s, err
 	}
-	var contents []byte
-	if s.Archive != nil {
-		s, contents, err = f.getArchive(ctx, s)
-		if err != nil {
-			return s, err
-		}
+	s, contents, err := f.replicas.WithFiles(ctx, f.Group, s)
+	if err != nil {
+		return s, err
 	}
 	return s, f.StoreDefinition(id, packed, contents)
 }
@@ -122,19 +116,4 @@ func (f *Fetcher) readDefinition(ctx context.Context, id string) ([]byte, error)
 	}
 	defer func() { _ = body.Close() }() // it was only read
 	return io.ReadAll(io.LimitReader(body, project.MaxDefinitionBytes))
-}
-
-// getArchive returns a service with its files, and their contents in one piece.
-func (f *Fetcher) getArchive(ctx context.Context, s project.Service) (project.Service, []byte, error) {
-	body, err := f.replicas.Open(ctx, f.Group+"/"+blobstore.Blobs+"/"+s.Archive.Digest)
-	if err != nil {
-		return s, nil, err
-	}
-	defer func() { _ = body.Close() }() // it was only read
-	contents, err := project.Extract(body)
-	if err != nil {
-		return s, nil, err
-	}
-	s, err = s.WithContents(contents)
-	return s, contents, err
 }

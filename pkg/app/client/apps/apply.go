@@ -83,7 +83,7 @@ type GroupResult struct {
 	Err      error // for Failed
 }
 
-// An ApplyResult says what ApplyDirectory has done, also if that fails.
+// An ApplyResult says what a DirectoryChange has done, also if that fails.
 type ApplyResult struct {
 	Groups []GroupResult
 	// Drifted names the groups from which nodes have drifted, whether or not that was repaired.
@@ -119,15 +119,6 @@ type DirectoryChange struct {
 	lockouts []MissingConsent
 	// first is the plan of the first step, which no other step can outdate.
 	first *Change
-}
-
-// ApplyDirectory is ProposeDirectory and then Run.
-func (c *Client) ApplyDirectory(ctx context.Context, r ApplyRequest) (ApplyResult, error) {
-	change, err := c.ProposeDirectory(ctx, r)
-	if err != nil {
-		return change.result, err
-	}
-	return change.Run(ctx)
 }
 
 // ProposeDirectory shows what a directory would change, and fails unless all of that may run. Nothing has changed when it returns.

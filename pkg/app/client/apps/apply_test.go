@@ -76,7 +76,11 @@ func (c *cluster) apply(files directory, r ApplyRequest) (a applied) {
 	}
 	ctx, cancel := context.WithTimeout(c.t.Context(), deadline)
 	defer cancel()
-	result, err := client.ApplyDirectory(ctx, r)
+	change, err := client.ProposeDirectory(ctx, r)
+	result := change.result
+	if err == nil {
+		result, err = change.Run(ctx)
+	}
 	return applied{result, err, a.output + log.String()}
 }
 

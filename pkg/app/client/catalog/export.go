@@ -10,7 +10,6 @@ import (
 
 	"github.com/corebox-os/corebox/pkg/app/client/plan"
 	"github.com/corebox-os/corebox/pkg/app/export"
-	"github.com/corebox-os/corebox/pkg/app/store/blobstore"
 	"github.com/corebox-os/corebox/pkg/cluster/local"
 	"github.com/corebox-os/corebox/pkg/model/project"
 )
@@ -64,7 +63,7 @@ func (c *Catalog) Exported(ctx context.Context, access local.Access, name string
 	}
 	replicas := c.LiveReplicas(access)
 	for _, s := range p.Services {
-		whole, err := withFiles(ctx, replicas, name, s)
+		whole, _, err := replicas.WithFiles(ctx, name, s)
 		if err != nil {
 			return r, false, fmt.Errorf("cannot get the files of service %s: %w", s.Name, err)
 		}
@@ -76,22 +75,6 @@ func (c *Catalog) Exported(ctx context.Context, access local.Access, name string
 		return r, true, nil
 	}
 	return r, false, err
-}
-
-func withFiles(ctx context.Context, replicas blobstore.Replicas, group string, s project.Service) (project.Service, error) {
-	if s.Archive == nil {
-		return s, nil
-	}
-	body, err := replicas.Open(ctx, group+"/"+blobstore.Blobs+"/"+s.Archive.Digest)
-	if err != nil {
-		return s, err
-	}
-	defer func() { _ = body.Close() }() // it was only read
-	contents, err := project.Extract(body)
-	if err != nil {
-		return s, err
-	}
-	return s.WithContents(contents)
 }
 
 // Differences returns a line for each service that some files define otherwise than the revision in effect does.

@@ -39,8 +39,7 @@ func (c *Catalog) Rollback(ctx context.Context, name string, number int) (Draft,
 			return Draft{}, fmt.Errorf("revision %d of %s is %s already; name a revision with --to", r.Target.Number, c.Words.Subject(name), r.Phase)
 		}
 		for _, earlier := range group.Revisions {
-			completed := earlier.Is(r.Stable) || r.History.Earlier[earlier.Number] == rollout.Done
-			if !earlier.Is(group.Latest()) && completed {
+			if !earlier.Is(group.Latest()) && c.WasDone(name, earlier) {
 				number = earlier.Number
 			}
 		}

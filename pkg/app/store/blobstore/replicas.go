@@ -128,3 +128,21 @@ func (r Replicas) Open(ctx context.Context, path string) (io.ReadCloser, error) 
 		}
 	}
 }
+
+// WithFiles returns a service with the files of its archive, and their contents in one piece.
+func (r Replicas) WithFiles(ctx context.Context, group string, s project.Service) (project.Service, []byte, error) {
+	if s.Archive == nil {
+		return s, nil, nil
+	}
+	body, err := r.Open(ctx, group+"/"+Blobs+"/"+s.Archive.Digest)
+	if err != nil {
+		return s, nil, err
+	}
+	defer func() { _ = body.Close() }() // it was only read
+	contents, err := project.Extract(body)
+	if err != nil {
+		return s, nil, err
+	}
+	s, err = s.WithContents(contents)
+	return s, contents, err
+}
