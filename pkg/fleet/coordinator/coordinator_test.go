@@ -63,7 +63,7 @@ func TestANewNameWaitsForTheLockOfANodeThatIsDown(t *testing.T) {
 	f.put(layout.Progress+"up", "{}")
 	require.NoError(t, f.setProject(project.Service{Name: "old", Lock: &project.Lock{Name: "shop-old"}}))
 	held := project.AssignmentRef{Document: f.open().Groups["shop"].Latest().Digest, Services: 1}
-	f.put(layout.Progress+"down", records.Encode(rollout.Progress{Held: map[string]project.AssignmentRef{"shop": held}}))
+	f.put(layout.Progress+"down", keys.Progress.At("down").Encode(rollout.Progress{Held: map[string]project.AssignmentRef{"shop": held}}))
 	require.NoError(t, f.setProject(project.Service{Name: "new", Lock: &project.Lock{Name: "shop-new"}}))
 
 	late := f.coordinator(t.Context())
@@ -127,6 +127,6 @@ func (f *fleet) setProject(s project.Service) error {
 	})
 	f.put(string(keys.Definition("shop", entry.DefinitionID)), string(project.Pack(plain)))
 	f.put(string(keys.Document("shop", rollout.Digest(text))), string(text))
-	f.put(layout.Specs+"shop", records.Encode(history))
+	f.put(layout.Specs+"shop", keys.Specs.At("shop").Encode(history))
 	return nil
 }

@@ -6,7 +6,6 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/corebox-os/corebox/pkg/app/store/records"
 	"github.com/corebox-os/corebox/pkg/control/keys"
 	"github.com/corebox-os/corebox/pkg/control/rollout"
 	"github.com/corebox-os/corebox/pkg/control/stage"
@@ -26,7 +25,7 @@ func TestTheNextCoordinatorKnowsWhatWorkedBeforeARollout(t *testing.T) {
 	}
 	require.NoError(t, f.setProject(project.Service{Name: "web"}))
 	first := f.open().Groups["shop"].Latest()
-	f.put(layout.GroupRollouts+"shop", records.Encode(rollout.Rollout{Target: first, Stable: first, Phase: rollout.Done}))
+	f.put(layout.GroupRollouts+"shop", keys.Rollouts.At("shop").Encode(rollout.Rollout{Target: first, Stable: first, Phase: rollout.Done}))
 	require.NoError(t, f.setProject(project.Service{Name: "web", Completes: true}))
 	ailments := func() []stage.Ailment {
 		c := f.coordinator(t.Context())
@@ -59,8 +58,8 @@ func TestABaselineForgetsWhatHasRecovered(t *testing.T) {
 	} {
 		f := newFleet(t)
 		f.put(layout.Live+"n1", `{"findings":[`+c.findings+`]}`)
-		f.put(layout.GroupRollouts+"shop", records.Encode(c.rollout))
-		f.put(layout.Baselines+"shop", records.Encode(keys.Baseline{"n1": {c.line}}))
+		f.put(layout.GroupRollouts+"shop", keys.Rollouts.At("shop").Encode(c.rollout))
+		f.put(layout.Baselines+"shop", keys.Baselines.At("shop").Encode(keys.Baseline{"n1": {c.line}}))
 		require.Equal(t, c.isExcused, len(f.coordinator(t.Context()).nextBaseline("shop")["n1"]) > 0, name)
 	}
 }

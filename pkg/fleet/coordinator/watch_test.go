@@ -6,7 +6,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/corebox-os/corebox/pkg/app/store/records"
+	"github.com/corebox-os/corebox/pkg/control/keys"
 	"github.com/corebox-os/corebox/pkg/control/rollout"
 	"github.com/corebox-os/corebox/pkg/model/layout"
 )
@@ -20,7 +20,7 @@ func TestOnlyNewProblemsCountAgainstAConfig(t *testing.T) {
 		checks = `{"kind":"failed health checks","checks":["disk","dns"]}`
 	)
 	f.put(layout.Nodes+"n1", `{"name":"n1"}`)
-	f.put(layout.Specs+"web", records.Encode(rollout.Group{Revisions: []rollout.Revision{{Number: 1, Digest: "d", Strategy: rollout.Strategy{Parallel: 1}}}}))
+	f.put(layout.Specs+"web", keys.Specs.At("web").Encode(rollout.Group{Revisions: []rollout.Revision{{Number: 1, Digest: "d", Strategy: rollout.Strategy{Parallel: 1}}}}))
 	problems := func(findings string) (texts []string) {
 		f.put(layout.Live+"n1", `{"compose":8,"findings":[`+findings+`]}`)
 		c := f.coordinator(t.Context())

@@ -20,7 +20,6 @@ import (
 
 	"github.com/corebox-os/corebox/pkg/app/backup/savedcluster"
 	"github.com/corebox-os/corebox/pkg/app/backup/transfer"
-	"github.com/corebox-os/corebox/pkg/app/store/records"
 	"github.com/corebox-os/corebox/pkg/cluster/caller/callertest"
 	"github.com/corebox-os/corebox/pkg/cluster/local"
 	"github.com/corebox-os/corebox/pkg/cluster/pki"
@@ -165,7 +164,7 @@ func newPorts(t *testing.T) ports {
 		layout.Nodes + "n2":                              `{"name":"n2","id":"id-of-n2","machineID":"m2"}`,
 		string(keys.Document("shop", revision.Digest)):   string(manifest),
 		string(keys.Definition("shop", shopsDefinition)): string(project.Pack(get(json.Marshal(project.Service{Images: []project.Image{shopsImage}})))),
-		layout.GroupRollouts + "shop":                    records.Encode(rollout.Rollout{Target: revision}),
+		layout.GroupRollouts + "shop":                    keys.Rollouts.At("shop").Encode(rollout.Rollout{Target: revision}),
 	} {
 		get(store.Put(t.Context(), key, value))
 	}

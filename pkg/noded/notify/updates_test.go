@@ -10,8 +10,8 @@ import (
 
 	"github.com/corebox-os/corebox/pkg/app/client/catalog"
 	"github.com/corebox-os/corebox/pkg/app/client/plan"
-	"github.com/corebox-os/corebox/pkg/app/store/records"
 	"github.com/corebox-os/corebox/pkg/cluster/notifyconf"
+	"github.com/corebox-os/corebox/pkg/control/keys"
 	"github.com/corebox-os/corebox/pkg/control/rollout"
 	"github.com/corebox-os/corebox/pkg/control/upgrades"
 	"github.com/corebox-os/corebox/pkg/model/layout"
@@ -31,8 +31,8 @@ func TestEachSuccessfulUpdateArrivesOnce(t *testing.T) {
 		if phase == rollout.Done {
 			state.Stable = r
 		}
-		f.put(layout.Specs+"shop", records.Encode(group))
-		f.put(layout.GroupRollouts+"shop", records.Encode(state))
+		f.put(layout.Specs+"shop", keys.Specs.At("shop").Encode(group))
+		f.put(layout.GroupRollouts+"shop", keys.Rollouts.At("shop").Encode(state))
 	}
 	a := f.replica("a")
 	store(project.AutoUpdateAuthor, rollout.Done, oldestUpdate)

@@ -20,7 +20,6 @@ import (
 	"github.com/corebox-os/corebox/pkg/app/backup/savedcluster"
 	"github.com/corebox-os/corebox/pkg/app/backup/transfer"
 	"github.com/corebox-os/corebox/pkg/app/store/blobstore"
-	"github.com/corebox-os/corebox/pkg/app/store/records"
 	"github.com/corebox-os/corebox/pkg/cluster/events"
 	"github.com/corebox-os/corebox/pkg/cluster/local"
 	"github.com/corebox-os/corebox/pkg/cluster/pki"
@@ -99,8 +98,8 @@ func (f *fixture) deploy(name string) string {
 	for id, definition := range map[string]string{savedcluster.Salt: "s", "source": "c", "web": "w", "unused": forbidden} {
 		f.put(string(keys.Definition(name, id)), definition)
 	}
-	f.put(layout.Specs+name, records.Encode(rollout.Group{Revisions: []rollout.Revision{stable, failed}}))
-	f.put(layout.GroupRollouts+name, records.Encode(rollout.Rollout{Stable: stable, Target: failed, Phase: rollout.Reverted}))
+	f.put(layout.Specs+name, keys.Specs.At(name).Encode(rollout.Group{Revisions: []rollout.Revision{stable, failed}}))
+	f.put(layout.GroupRollouts+name, keys.Rollouts.At(name).Encode(rollout.Rollout{Stable: stable, Target: failed, Phase: rollout.Reverted}))
 	return digest
 }
 

@@ -144,7 +144,7 @@ func (c *Client) describeBackups(ctx context.Context, setting *project.ClusterBa
 	if setting != nil && setting.PrefersHourly {
 		b.Schedule, b.Fallback = runs.Hourly, b.Schedule
 	}
-	kubernetes, err := keyspace.Key[[]byte](layout.KubernetesSetup+"spec").Read(ctx, c.Store)
+	kubernetes, err := keyspace.Key[[]byte](layout.KubernetesSpec).Read(ctx, c.Store)
 	if err != nil {
 		return b, err
 	}

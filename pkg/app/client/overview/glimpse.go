@@ -2,7 +2,6 @@ package overview
 
 import (
 	"context"
-	"encoding/json"
 	"slices"
 	"strings"
 	"sync/atomic"
@@ -45,11 +44,12 @@ func (g *Glimpse) Interceptor() grpc.UnaryClientInterceptor {
 // The Group of a backup's problem is its application, if it has one.
 func (g *Glimpse) Neglect() (backups, updates []Problem) {
 	for _, kv := range g.live.Load().GetKvs() {
-		var status registry.Status
-		if json.Unmarshal(kv.Value, &status) != nil { // the list of problems reports that
+		node := strings.TrimPrefix(string(kv.Key), layout.Live)
+		status, isValid := registry.Live.At(node).Decode(kv.Value)
+		if !isValid { // the list of problems reports that
 			continue
 		}
-		for _, f := range judge.Node(strings.TrimPrefix(string(kv.Key), layout.Live), &status) {
+		for _, f := range judge.Node(node, &status) {
 			p := Problem{Node: f.Node, Group: f.Application, Topic: f.Topic(), Text: f.Error()}
 			isBackup := f.Kind == finding.Backup || p.Topic == "store backup"
 			switch {

@@ -12,6 +12,7 @@ import (
 	"github.com/corebox-os/corebox/pkg/app/store/records"
 	"github.com/corebox-os/corebox/pkg/cluster/authority"
 	"github.com/corebox-os/corebox/pkg/cluster/keyspace"
+	"github.com/corebox-os/corebox/pkg/cluster/notifyconf"
 	"github.com/corebox-os/corebox/pkg/cluster/registry"
 	"github.com/corebox-os/corebox/pkg/control/following"
 	"github.com/corebox-os/corebox/pkg/control/upgrades"
@@ -29,10 +30,7 @@ func Read(ctx context.Context, store *clientv3.Client) (Cluster, error) {
 	return read(ctx, store, true)
 }
 
-const (
-	issued   keyspace.Map[authority.Credential] = layout.Credentials
-	noAlerts keyspace.Key[string]               = layout.NoAlerts
-)
+const issued keyspace.Map[authority.Credential] = layout.Credentials
 
 // ReadCopy returns one replica's copy. Unless the caller knows of a quorum, every node's health is Unknown.
 func ReadCopy(ctx context.Context, store *clientv3.Client, quorum bool) (Cluster, error) {
@@ -90,7 +88,7 @@ func read(ctx context.Context, store *clientv3.Client, quorum bool, options ...c
 	if err != nil {
 		return Cluster{}, err
 	}
-	mark, err := noAlerts.Fetch(ctx, store, options...)
+	mark, err := notifyconf.NoAlerts.Fetch(ctx, store, options...)
 	if err != nil {
 		return Cluster{}, fmt.Errorf("cannot read %s: %w", layout.NoAlerts, err)
 	}

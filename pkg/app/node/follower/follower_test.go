@@ -39,4 +39,4 @@ func TestNodesApplyOnlyWhatOperatorsMeantForThem(t *testing.T) {
 }
 
 // encode returns a value as the store has it.
-func encode[T any](value T) string { return string(keyspace.Key[T]("").Put(value).ValueBytes()) }
+func encode[T any](value T) string { return keyspace.Key[T]("").Encode(value) }

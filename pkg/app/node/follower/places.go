@@ -107,11 +107,10 @@ func (p RecordSync) publish(ctx context.Context, debts, before datarecord.Groups
 		}
 	}
 	key := records.NodePlaces.At(p.Node)
-	put := key.Put(next)
-	if bytes.Equal(key.Put(before).ValueBytes(), put.ValueBytes()) || len(before)+len(next) == 0 {
+	if key.Encode(before) == key.Encode(next) || len(before)+len(next) == 0 {
 		return nil
 	}
-	return keyspace.Commit(ctx, p.Store, []keyspace.Condition{registry.Nodes.At(p.Node).Present()}, put)
+	return keyspace.Commit(ctx, p.Store, []keyspace.Condition{registry.Nodes.At(p.Node).Present()}, key.Put(next))
 }
 
 // publicRecords returns the records of the services that the node has, and of any other whose debt it has paid.

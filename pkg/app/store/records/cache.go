@@ -4,11 +4,9 @@ package records
 
 import (
 	"context"
-	"encoding/json"
 	"fmt"
 	"maps"
 	"slices"
-	"strings"
 	"time"
 
 	clientv3 "go.etcd.io/etcd/client/v3"
@@ -26,12 +24,6 @@ import (
 	"github.com/corebox-os/corebox/pkg/model/layout"
 	"github.com/corebox-os/corebox/pkg/model/project"
 )
-
-// Encode returns the value of a key.
-func Encode[T rollout.Group | rollout.Rollout | rollout.Pause | rollout.Progress | project.Bars | project.Terms | datarecord.Group | keys.Baseline](value T) string {
-	text, _ := json.Marshal(value) // none of these types can fail
-	return string(text)
-}
 
 // The keys of applications that package keys cannot name, because their types are in this subsystem.
 const (
@@ -104,17 +96,6 @@ func LoadWith(ctx context.Context, store clientv3.KV, more []string, options ...
 		return nil, fmt.Errorf("cannot read the groups: %w", err)
 	}
 	return m, nil
-}
-
-// Decode treats a value that it cannot read as absent, so that one bad key stops nothing else.
-func Decode[T any](into map[string]T, prefix, key string, value []byte) {
-	if name, ok := strings.CutPrefix(key, prefix); ok {
-		var decoded T
-		delete(into, name)
-		if err := json.Unmarshal(value, &decoded); err == nil {
-			into[name] = decoded
-		}
-	}
 }
 
 // State returns the input of package rollout.

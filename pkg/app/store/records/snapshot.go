@@ -33,24 +33,16 @@ func SnapshotWith(ctx context.Context, store clientv3.KV, more []string, options
 
 func takeSnapshot(ctx context.Context, store clientv3.KV, more []string, options []clientv3.OpOption) (clientv3.KV, error) {
 	s := snapshot{prefixes: append([]string{layout.Rollouts, layout.Nodes, layout.Live, layout.Locks, layout.Recovery}, more...)}
-	var err error
-	s.reply, err = readPrefixes(ctx, store, s.prefixes, options)
-	if err != nil {
-		return nil, err
+	var reads []clientv3.Op
+	for _, prefix := range s.prefixes {
+		reads = append(reads, clientv3.OpGet(prefix, append([]clientv3.OpOption{clientv3.WithPrefix()}, options...)...))
 	}
-	return clientv3.NewKVFromKVClient(s, nil), nil
-}
-
-func readPrefixes(ctx context.Context, store clientv3.KV, prefixes []string, options []clientv3.OpOption) (*clientv3.TxnResponse, error) {
-	var ops []clientv3.Op
-	for _, prefix := range prefixes {
-		ops = append(ops, clientv3.OpGet(prefix, append([]clientv3.OpOption{clientv3.WithPrefix()}, options...)...))
-	}
-	reply, err := keyspace.Request(ctx, store, nil, ops...)
+	reply, err := keyspace.Request(ctx, store, nil, reads...)
 	if err != nil {
 		return nil, fmt.Errorf("cannot read the groups: %w", err)
 	}
-	return reply, nil
+	s.reply = reply
+	return clientv3.NewKVFromKVClient(s, nil), nil
 }
 
 type snapshot struct {
