@@ -14,18 +14,12 @@ func (s *base) appArmor(t *root.Tree) error {
 	if err != nil {
 		return err
 	}
-	dir, err := os.MkdirTemp("", "corebox-apparmor")
-	if err != nil {
+	features := filepath.Join(parser, "etc/apparmor.d/abi/3.0")
+	compiled, err := produce("compiled", func(output string) error {
+		_, err := s.tool("usr/sbin/apparmor_parser", "apparmor_parser", "--config-file", os.DevNull, "--skip-kernel-load", "--skip-cache",
+			"--kernel-features", features, "--policy-features", features, "--ofile", output, "rootfs/docker-default.apparmor")
 		return err
-	}
-	defer func() { _ = os.RemoveAll(dir) }()
-	features, output := filepath.Join(parser, "etc/apparmor.d/abi/3.0"), filepath.Join(dir, "compiled")
-	_, err = s.tool("usr/sbin/apparmor_parser", "apparmor_parser", "--config-file", os.DevNull, "--skip-kernel-load", "--skip-cache",
-		"--kernel-features", features, "--policy-features", features, "--ofile", output, "rootfs/docker-default.apparmor")
-	if err != nil {
-		return err
-	}
-	compiled, err := os.ReadFile(output)
+	})
 	if err != nil {
 		return err
 	}

@@ -111,6 +111,34 @@ func (s *base) dir(name string) (string, error) {
 	return "", fmt.Errorf("cannot find package %s in %s; run 'make lock'", name, debian.LockFile(s.arch))
 }
 
+// read returns a file of an unpacked package.
+func (s *base) read(name, file string) ([]byte, error) {
+	dir, err := s.dir(name)
+	if err != nil {
+		return nil, err
+	}
+	return os.ReadFile(filepath.Join(dir, file))
+}
+
+// copyrightFile has the licences of an unpacked package.
+func (s *base) copyrightFile(p debian.Package) string {
+	return filepath.Join(s.archive.Dir(p), "usr/share/doc", p.Name, "copyright")
+}
+
+// produce returns the file that write creates at a temporary path.
+func produce(name string, write func(path string) error) ([]byte, error) {
+	dir, err := os.MkdirTemp("", "corebox-image")
+	if err != nil {
+		return nil, err
+	}
+	defer func() { _ = os.RemoveAll(dir) }()
+	path := filepath.Join(dir, name)
+	if err := write(path); err != nil {
+		return nil, err
+	}
+	return os.ReadFile(path)
+}
+
 // tool runs a program of a package under a name, on the libraries of its own release, and
 // returns what it printed.
 func (s *base) tool(program, name string, args ...string) (string, error) {
@@ -189,17 +217,13 @@ func (b *builder) chooseModules(s *base) error {
 	if err := s.unpackModules(kernels[0], to, chosen.All); err != nil {
 		return err
 	}
-	if err := writeModules(to, extra); err != nil {
-		return err
+	for _, module := range extra { // for depmod to find
+		if err := writeFile(filepath.Join(to, module.file), module.data, 0o666); err != nil {
+			return err
+		}
 	}
-	for _, file := range []string{"modules.builtin", "modules.builtin.modinfo", "modules.order"} {
-		text, err := os.ReadFile(filepath.Join(kernels[0], file))
-		if err != nil {
-			return err
-		}
-		if err := os.WriteFile(filepath.Join(to, file), text, 0o666); err != nil {
-			return err
-		}
+	if err := copyFiles(kernels[0], to, []string{"modules.builtin", "modules.builtin.modinfo", "modules.order"}); err != nil {
+		return err
 	}
 	if err := s.depmod(temporary, s.kernel); err != nil {
 		return err
@@ -221,21 +245,34 @@ func plain(module string) string { return module[:len(module)-len(filepath.Ext(m
 
 // unpackModules copies .ko.xz files and lets xz make .ko of them all.
 func (s *base) unpackModules(from, to string, files []string) error {
+	if err := copyFiles(from, to, files); err != nil {
+		return err
+	}
 	args := []string{"-d"}
+	for _, file := range files {
+		args = append(args, filepath.Join(to, file))
+	}
+	_, err := s.tool("usr/bin/xz", "xz", args...)
+	return err
+}
+
+func copyFiles(from, to string, files []string) error {
 	for _, file := range files {
 		data, err := os.ReadFile(filepath.Join(from, file))
 		if err != nil {
 			return err
 		}
-		copied := filepath.Join(to, file)
-		if err := os.MkdirAll(filepath.Dir(copied), 0o777); err != nil {
+		if err := writeFile(filepath.Join(to, file), data, 0o666); err != nil {
 			return err
 		}
-		if err := os.WriteFile(copied, data, 0o666); err != nil {
-			return err
-		}
-		args = append(args, copied)
 	}
-	_, err := s.tool("usr/bin/xz", "xz", args...)
-	return err
+	return nil
+}
+
+// writeFile also creates the directories above the file.
+func writeFile(name string, data []byte, mode os.FileMode) error {
+	if err := os.MkdirAll(filepath.Dir(name), 0o777); err != nil {
+		return err
+	}
+	return os.WriteFile(name, data, mode)
 }

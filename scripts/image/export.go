@@ -46,7 +46,7 @@ func (b *builder) export(format string) error {
 	case "qcow2":
 		err = b.writeQcow2(target)
 	case "vdi":
-		if err = b.convert(target, "vdi"); err == nil {
+		if err = b.convertTo(virtualSize, target, "vdi"); err == nil {
 			err = patchVDI(target, seed)
 		}
 	case "ova":
@@ -67,11 +67,7 @@ func (b *builder) export(format string) error {
 	return nil
 }
 
-// convert runs qemu-img over a grown view of corebox.raw.
-func (b *builder) convert(target, format string, options ...string) error {
-	return b.convertTo(virtualSize, target, format, options...)
-}
-
+// convertTo runs qemu-img over a grown view of corebox.raw.
 func (b *builder) convertTo(size int64, target, format string, options ...string) error {
 	view := target + ".view"
 	defer os.Remove(view)
@@ -88,18 +84,15 @@ func (b *builder) convertTo(size int64, target, format string, options ...string
 // patchVDI sets the IDs of the image and of its last change, which stand in the header in
 // Microsoft's order of bytes.
 func patchVDI(name string, seed []byte) error {
-	f, err := os.OpenFile(name, os.O_RDWR, 0)
-	if err != nil {
-		return err
-	}
-	defer f.Close()
-	for at, purpose := range map[int64]string{0x188: "vdi", 0x198: "vdi change"} {
-		id := layout.ID(seed, purpose)
-		if _, err := f.WriteAt(swapped(id), at); err != nil {
-			return err
+	return edit(name, func(f *os.File) error {
+		for at, purpose := range map[int64]string{0x188: "vdi", 0x198: "vdi change"} {
+			id := layout.ID(seed, purpose)
+			if _, err := f.WriteAt(swapped(id), at); err != nil {
+				return err
+			}
 		}
-	}
-	return f.Close()
+		return nil
+	})
 }
 
 func swapped(id gpt.GUID) []byte {
@@ -120,7 +113,7 @@ func setContentID(vmdk, seed []byte) {
 func (b *builder) appliance(target string, seed []byte) error {
 	disk := filepath.Join(b.out, "corebox.vmdk")
 	defer os.Remove(disk)
-	if err := b.convert(disk, "vmdk", "-o", "subformat=streamOptimized"); err != nil {
+	if err := b.convertTo(virtualSize, disk, "vmdk", "-o", "subformat=streamOptimized"); err != nil {
 		return err
 	}
 	data, err := os.ReadFile(disk)

@@ -131,7 +131,7 @@ func (b *builder) writeExtension(s *base, e *extension) error {
 	e.tree.Text("usr/lib/extension-release.d/extension-release.corebox-"+e.Name, []byte("ID=_any\nARCHITECTURE="+string(b.arch)+"\n"))
 	var notices []byte
 	for _, p := range e.packages {
-		text, err := os.ReadFile(filepath.Join(s.archive.Dir(p), "usr/share/doc", p.Name, "copyright"))
+		text, err := os.ReadFile(s.copyrightFile(p))
 		if err == nil { // or it is a link to that of another package of the same source
 			notices = fmt.Appendf(notices, "==> %s <==\n%s\n", p.Name, text)
 		}

@@ -1,13 +1,10 @@
 package main
 
 import (
-	"bytes"
 	"fmt"
 	"os"
 	"path/filepath"
 	"strings"
-
-	"github.com/cavaliergopher/cpio"
 
 	"github.com/corebox-os/corebox/pkg/base/arch"
 	"github.com/corebox-os/corebox/scripts/image/internal/needs"
@@ -108,25 +105,11 @@ func concatenate(pattern string) ([]byte, error) {
 // a multiple of 16 bytes, so they are at one, and the archive's length is one. The kernel skips
 // the zero bytes around an archive.
 func microcodeArchive(vendor string, updates []byte) ([]byte, error) {
-	var archive bytes.Buffer
-	w := cpio.NewWriter(&archive)
-	for _, dir := range []string{"kernel", "kernel/x86", "kernel/x86/microcode"} {
-		if err := w.WriteHeader(&cpio.Header{Name: dir, Mode: cpio.TypeDir | 0o755, ModTime: root.Epoch}); err != nil {
-			return nil, err
-		}
-	}
-	header := &cpio.Header{Name: "kernel/x86/microcode/" + vendor + ".bin", Mode: cpio.TypeReg | 0o644, Size: int64(len(updates)), ModTime: root.Epoch}
-	if err := w.WriteHeader(header); err != nil {
+	archive, offset, err := packCPIO(cpioFile{"kernel/x86/microcode/" + vendor + ".bin", 0o644, updates})
+	if err != nil {
 		return nil, err
 	}
-	aligned := paddingTo16(archive.Len())
-	if _, err := w.Write(updates); err != nil {
-		return nil, err
-	}
-	if err := w.Close(); err != nil {
-		return nil, err
-	}
-	aligned = append(aligned, archive.Bytes()...)
+	aligned := append(paddingTo16(offset), archive...)
 	return append(aligned, paddingTo16(len(aligned))...), nil
 }
 

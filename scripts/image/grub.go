@@ -22,27 +22,28 @@ func (s *base) grub() ([]byte, error) {
 	if !s.arch.HasBIOS() {
 		return nil, nil
 	}
+	// A prefix without a drive is on the one that the BIOS booted.
+	return s.buildGRUB("GRUB", "boot.img", "--format=i386-pc", "--prefix=(,gpt1)/loader/grub")
+}
+
+// buildGRUB returns one of GRUB's boot sectors, then an image with grubModules. title is for errors.
+func (s *base) buildGRUB(title, sector string, options ...string) ([]byte, error) {
 	dir, err := s.dir("grub-pc-bin")
 	if err != nil {
 		return nil, err
 	}
 	modules := filepath.Join(dir, "usr/lib/grub/i386-pc")
-	boot, err := os.ReadFile(filepath.Join(modules, "boot.img"))
+	boot, err := os.ReadFile(filepath.Join(modules, sector))
 	if err != nil {
 		return nil, err
 	}
-	scratch, err := os.MkdirTemp("", "corebox-grub")
-	if err != nil {
-		return nil, err
-	}
-	defer func() { _ = os.RemoveAll(scratch) }()
-	output := filepath.Join(scratch, "core.img")
-	// A prefix without a drive is on the one that the BIOS booted.
-	options := []string{"--format=i386-pc", "--directory=" + modules, "--prefix=(,gpt1)/loader/grub", "--output=" + output}
-	if _, err := s.tool("usr/bin/grub-mkimage", "grub-mkimage", slices.Concat(options, strings.Fields(grubModules))...); err != nil {
-		return nil, fmt.Errorf("cannot build GRUB: %w", err)
-	}
-	core, err := os.ReadFile(output)
+	core, err := produce("core.img", func(output string) error {
+		args := slices.Concat([]string{"--directory=" + modules, "--output=" + output}, options, strings.Fields(grubModules))
+		if _, err := s.tool("usr/bin/grub-mkimage", "grub-mkimage", args...); err != nil {
+			return fmt.Errorf("cannot build %s: %w", title, err)
+		}
+		return nil
+	})
 	return append(boot, core...), err
 }
 

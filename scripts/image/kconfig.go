@@ -1,19 +1,10 @@
 package main
 
-import (
-	"os"
-	"path/filepath"
-
-	"github.com/corebox-os/corebox/scripts/image/root"
-)
+import "github.com/corebox-os/corebox/scripts/image/root"
 
 // kernelConfig adds the kernel's configuration where kubeadm's preflight checks look for it.
 func (s *base) kernelConfig(t *root.Tree) error {
-	linux, err := s.linux()
-	if err != nil {
-		return err
-	}
-	text, err := os.ReadFile(filepath.Join(linux, "boot/config-"+s.kernel))
+	text, err := s.read(kernelPackage(s.arch), "boot/config-"+s.kernel)
 	if err != nil {
 		return err
 	}

@@ -5,10 +5,7 @@ import (
 	"fmt"
 	"io"
 	"io/fs"
-	"os"
 	"path/filepath"
-	"slices"
-	"strings"
 
 	"github.com/corebox-os/corebox/pkg/node/liveimage"
 )
@@ -75,25 +72,5 @@ func (b *builder) liveFiles(s *base) (*liveimage.Files, error) {
 // grubForISO returns the value of liveimage.Release.GRUB. It has all modules of a disk's GRUB,
 // because it runs the script of a disk that the ISO has installed.
 func (s *base) grubForISO() ([]byte, error) {
-	dir, err := s.dir("grub-pc-bin")
-	if err != nil {
-		return nil, err
-	}
-	modules := filepath.Join(dir, "usr/lib/grub/i386-pc")
-	mbr, err := os.ReadFile(filepath.Join(modules, "boot_hybrid.img"))
-	if err != nil {
-		return nil, err
-	}
-	scratch, err := os.MkdirTemp("", "corebox-grub")
-	if err != nil {
-		return nil, err
-	}
-	defer func() { _ = os.RemoveAll(scratch) }()
-	output := filepath.Join(scratch, "grub.img")
-	options := []string{"--format=i386-pc-eltorito", "--directory=" + modules, "--prefix=/", "--output=" + output, "iso9660", "search"}
-	if _, err := s.tool("usr/bin/grub-mkimage", "grub-mkimage", slices.Concat(options, strings.Fields(grubModules))...); err != nil {
-		return nil, fmt.Errorf("cannot build GRUB for the ISO: %w", err)
-	}
-	image, err := os.ReadFile(output)
-	return append(mbr, image...), err
+	return s.buildGRUB("GRUB for the ISO", "boot_hybrid.img", "--format=i386-pc-eltorito", "--prefix=/", "iso9660", "search")
 }

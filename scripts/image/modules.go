@@ -2,7 +2,6 @@ package main
 
 import (
 	"fmt"
-	"os"
 	"path/filepath"
 	"slices"
 
@@ -31,18 +30,4 @@ func (b *builder) listedModules(kernelDir string, extra []extraModule) (root.Mod
 		chosen.Add(needed)
 	}
 	return chosen, nil
-}
-
-// writeModules puts extra modules below a kernel's directory, for depmod to find.
-func writeModules(dir string, extra []extraModule) error {
-	for _, module := range extra {
-		file := filepath.Join(dir, module.file)
-		if err := os.MkdirAll(filepath.Dir(file), 0o777); err != nil {
-			return err
-		}
-		if err := os.WriteFile(file, module.data, 0o666); err != nil {
-			return err
-		}
-	}
-	return nil
 }

@@ -32,7 +32,7 @@ func (b *builder) notices(s *base) func(*root.Tree) error {
 			all.Write(append(text, '\n'))
 		}
 		for _, p := range s.packages {
-			text, err := os.ReadFile(filepath.Join(s.archive.Dir(p), "usr/share/doc", p.Name, "copyright"))
+			text, err := os.ReadFile(s.copyrightFile(p))
 			if err != nil {
 				continue // it is a link to that of another package of the same source
 			}

@@ -5,7 +5,6 @@ import (
 	"cmp"
 	"fmt"
 	"os"
-	"path/filepath"
 	"strconv"
 
 	"github.com/corebox-os/corebox/pkg/base/atomicfile"
@@ -18,16 +17,11 @@ func (b *builder) writeQcow2(target string) error {
 	if err != nil || level < 1 {
 		return fmt.Errorf("invalid ZSTD_CLEVEL %q: use 1 to 22", os.Getenv("ZSTD_CLEVEL"))
 	}
-	raw, err := os.Open(filepath.Join(b.out, "corebox.raw"))
+	raw, err := section(b.raw())
 	if err != nil {
 		return err
 	}
-	defer func() { _ = raw.Close() }() // it was only read
-	info, err := raw.Stat()
-	if err != nil {
-		return err
-	}
-	frames, err := qcow2.Compress(raw, info.Size(), min(level, 19)) // higher ones only widen the window
+	frames, err := qcow2.Compress(raw, raw.Size(), min(level, 19)) // higher ones only widen the window
 	if err != nil {
 		return err
 	}

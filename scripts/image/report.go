@@ -42,14 +42,14 @@ func (b *builder) binaryNotices(w io.Writer) error {
 	if err := moduleNotices(b.binary("corebox"), add); err != nil {
 		return err
 	}
-	libraries, err := b.staticLibraries()
+	libraries, err := b.fetchNamed(b.arch, staticPackages())
 	if err != nil {
 		return err
 	}
 	type notice struct{ name, file string }
 	var notices []notice
-	for _, library := range libraries {
-		notices = append(notices, notice{library.Name + "/copyright", library.copyright})
+	for _, library := range libraries.packages {
+		notices = append(notices, notice{library.Name + "/copyright", libraries.copyrightFile(library)})
 	}
 	const lgpl = "common-licenses/LGPL-2.1" // both refer to it
 	for _, n := range append(notices, notice{lgpl, "/usr/share/" + lgpl}) {

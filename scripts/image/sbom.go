@@ -77,11 +77,11 @@ func (b *builder) sbom(w io.Writer, s *base) error {
 	program := doc.add(image.PackageSPDXIdentifier, common.TypeRelationshipContains, "corebox", b.version, purl("golang/github.com/corebox-os/corebox", "v"+b.version))
 	program.PackageLicenseDeclared, program.PackageSupplier = "Apache-2.0", image.PackageSupplier
 	program.PackageChecksums = []common.Checksum{{Algorithm: common.SHA256, Value: fmt.Sprintf("%x", sha256.Sum256(data))}}
-	libraries, err := b.staticLibraries()
+	libraries, err := b.fetchNamed(b.arch, staticPackages())
 	if err != nil {
 		return err
 	}
-	if err := doc.addLinked(program.PackageSPDXIdentifier, binary, libraries); err != nil {
+	if err := doc.addLinked(program.PackageSPDXIdentifier, binary, libraries.packages); err != nil {
 		return err
 	}
 	encoder := json.NewEncoder(w)
@@ -103,7 +103,7 @@ func (doc *inventory) addDebian(image common.ElementID, packages []debian.Packag
 	}
 }
 
-func (doc *inventory) addLinked(program common.ElementID, binary string, libraries []staticLibrary) error {
+func (doc *inventory) addLinked(program common.ElementID, binary string, libraries []debian.Package) error {
 	info, err := buildinfo.ReadFile(binary)
 	if err != nil {
 		return err

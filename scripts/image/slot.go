@@ -68,12 +68,7 @@ func (b *builder) rootImage(s *base, tree *root.Tree, dir string) (verity.Hash, 
 }
 
 func hashTree(image, tree string, id [16]byte, salt []byte) (verity.Hash, error) {
-	data, err := os.Open(image)
-	if err != nil {
-		return verity.Hash{}, err
-	}
-	defer data.Close()
-	info, err := data.Stat()
+	data, err := section(image)
 	if err != nil {
 		return verity.Hash{}, err
 	}
@@ -82,24 +77,16 @@ func hashTree(image, tree string, id [16]byte, salt []byte) (verity.Hash, error)
 		return verity.Hash{}, err
 	}
 	defer out.Close()
-	return verity.Format(data, verity.Superblock{UUID: id, Size: info.Size(), Salt: salt}, out)
+	return verity.Format(data, verity.Superblock{UUID: id, Size: data.Size(), Salt: salt}, out)
 }
 
 // kernelImage makes corebox.efi.
 func (b *builder) kernelImage(s *base, tree *root.Tree, dir string, hash verity.Hash, unsignedModules []byte) error {
-	linux, err := s.linux()
+	stub, err := s.read("systemd-boot-efi", b.arch.Stub())
 	if err != nil {
 		return err
 	}
-	boot, err := s.dir("systemd-boot-efi")
-	if err != nil {
-		return err
-	}
-	stub, err := os.ReadFile(filepath.Join(boot, b.arch.Stub()))
-	if err != nil {
-		return err
-	}
-	kernel, err := os.ReadFile(filepath.Join(linux, "boot/vmlinuz-"+s.kernel))
+	kernel, err := s.read(kernelPackage(s.arch), "boot/vmlinuz-"+s.kernel)
 	if err != nil {
 		return err
 	}
@@ -161,31 +148,11 @@ func (b *builder) commandLine(hash verity.Hash) (string, error) {
 // order in /etc/modules. See docs/adr/0006-small-init.md. It is not compressed, which would
 // put megabytes into every delta: see docs/adr/0018-payload-format.md.
 func (b *builder) initramfs(s *base) ([]byte, error) {
-	var archive bytes.Buffer
-	w := cpio.NewWriter(&archive)
-	folders := map[string]bool{}
-	add := func(name string, mode cpio.FileMode, data []byte) error {
-		for i, c := range name {
-			if c == '/' && !folders[name[:i]] {
-				folders[name[:i]] = true
-				if err := w.WriteHeader(&cpio.Header{Name: name[:i], Mode: cpio.TypeDir | 0o755, ModTime: root.Epoch}); err != nil {
-					return err
-				}
-			}
-		}
-		if err := w.WriteHeader(&cpio.Header{Name: name, Mode: cpio.TypeReg | mode, Size: int64(len(data)), ModTime: root.Epoch}); err != nil {
-			return err
-		}
-		_, err := w.Write(data)
-		return err
-	}
 	binary, err := os.ReadFile(b.binary("init"))
 	if err != nil {
 		return nil, fmt.Errorf("cannot find the binary; run 'make build': %w", err)
 	}
-	if err := add("init", 0o755, binary); err != nil {
-		return nil, err
-	}
+	files := []cpioFile{{"init", 0o755, binary}}
 	order := ""
 	for _, file := range s.early {
 		name := filepath.Join("lib/modules", s.kernel, file)
@@ -194,22 +161,45 @@ func (b *builder) initramfs(s *base) ([]byte, error) {
 			return nil, err
 		}
 		order += "/" + name + "\n"
-		if err := add(name, 0o644, data); err != nil {
-			return nil, err
-		}
-	}
-	if err := add("etc/modules", 0o644, []byte(order)); err != nil {
-		return nil, err
+		files = append(files, cpioFile{name, 0o644, data})
 	}
 	aliases, err := s.earlyAliases()
 	if err != nil {
 		return nil, err
 	}
-	if err := add("etc/modules.alias", 0o644, aliases); err != nil {
-		return nil, err
+	files = append(files, cpioFile{"etc/modules", 0o644, []byte(order)}, cpioFile{"etc/modules.alias", 0o644, aliases})
+	archive, _, err := packCPIO(files...)
+	return archive, err
+}
+
+type cpioFile struct {
+	name string
+	mode cpio.FileMode
+	data []byte
+}
+
+// packCPIO archives files with the directories above them. lastOffset is where the last file's data begins.
+func packCPIO(files ...cpioFile) (packed []byte, lastOffset int, err error) {
+	var archive bytes.Buffer
+	w := cpio.NewWriter(&archive)
+	folders := map[string]bool{}
+	for _, f := range files {
+		for i, c := range f.name {
+			if c == '/' && !folders[f.name[:i]] {
+				folders[f.name[:i]] = true
+				if err := w.WriteHeader(&cpio.Header{Name: f.name[:i], Mode: cpio.TypeDir | 0o755, ModTime: root.Epoch}); err != nil {
+					return nil, 0, err
+				}
+			}
+		}
+		if err := w.WriteHeader(&cpio.Header{Name: f.name, Mode: cpio.TypeReg | f.mode, Size: int64(len(f.data)), ModTime: root.Epoch}); err != nil {
+			return nil, 0, err
+		}
+		lastOffset = archive.Len()
+		if _, err := w.Write(f.data); err != nil {
+			return nil, 0, err
+		}
 	}
-	if err := w.Close(); err != nil {
-		return nil, err
-	}
-	return archive.Bytes(), nil
+	err = w.Close()
+	return archive.Bytes(), lastOffset, err
 }

@@ -37,13 +37,11 @@ func (b *builder) sources(out string) error {
 	for _, more := range extensions {
 		packages = append(packages, more...)
 	}
-	libraries, err := b.staticLibraries()
+	libraries, err := b.fetchNamed(b.arch, staticPackages())
 	if err != nil {
 		return err
 	}
-	for _, library := range libraries {
-		packages = append(packages, library.Package)
-	}
+	packages = append(packages, libraries.packages...)
 	dirs, err := debian.ArchiveIn(b.build, b.arch).Sources(packages)
 	if err != nil {
 		return err

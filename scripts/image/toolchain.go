@@ -79,11 +79,7 @@ func (b *builder) toolchain() error {
 		return err
 	}
 	for name, command := range wrappers {
-		file := filepath.Join(dir, name)
-		if err := os.MkdirAll(filepath.Dir(file), 0o777); err != nil {
-			return err
-		}
-		if err := os.WriteFile(file, []byte("#!/bin/sh\nexec "+command+" \"$@\"\n"), 0o777); err != nil {
+		if err := writeFile(filepath.Join(dir, name), []byte("#!/bin/sh\nexec "+command+" \"$@\"\n"), 0o777); err != nil {
 			return err
 		}
 	}

@@ -2,8 +2,6 @@ package main
 
 import (
 	"fmt"
-	"os"
-	"path/filepath"
 
 	"github.com/corebox-os/corebox/scripts/image/root"
 )
@@ -28,16 +26,12 @@ func (s *base) addToolsImage(system *root.Tree, rootPackages []string) error {
 			tools.Remove(name) // the loader also searches the root
 		}
 	}
-	dir, err := os.MkdirTemp("", "corebox-tools")
-	if err != nil {
-		return err
-	}
-	defer func() { _ = os.RemoveAll(dir) }()
-	image := filepath.Join(dir, "tools.erofs")
-	if _, err := s.erofs(tools, image); err != nil {
-		return fmt.Errorf("cannot create the tools image: %w", err)
-	}
-	data, err := os.ReadFile(image)
+	data, err := produce("tools.erofs", func(image string) error {
+		if _, err := s.erofs(tools, image); err != nil {
+			return fmt.Errorf("cannot create the tools image: %w", err)
+		}
+		return nil
+	})
 	if err != nil {
 		return err
 	}

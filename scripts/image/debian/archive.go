@@ -2,6 +2,7 @@ package debian
 
 import (
 	"bytes"
+	"cmp"
 	"errors"
 	"fmt"
 	"os"
@@ -138,9 +139,7 @@ func (a *Archive) show(args ...string) ([]stanza, error) {
 				s.section = value
 			}
 		}
-		if s.source == "" {
-			s.source = s.Name
-		}
+		s.source = cmp.Or(s.source, s.Name)
 		if s.Name != "" {
 			found = append(found, s)
 		}

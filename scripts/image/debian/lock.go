@@ -4,7 +4,7 @@
 package debian
 
 import (
-	"bufio"
+	"cmp"
 	"fmt"
 	"os"
 	"slices"
@@ -19,12 +19,7 @@ type Package struct {
 }
 
 // Asked is the name that lists use for the package.
-func (p Package) Asked() string {
-	if p.Via != "" {
-		return p.Via
-	}
-	return p.Name
-}
+func (p Package) Asked() string { return cmp.Or(p.Via, p.Name) }
 
 func (p Package) String() string {
 	return strings.TrimSpace(fmt.Sprintf("%s %s %s %s", p.Name, p.Version, p.SHA256, p.Via))
@@ -32,20 +27,18 @@ func (p Package) String() string {
 
 // ReadLock reads a lock file. Lines that begin with # are comments.
 func ReadLock(name string) ([]Package, error) {
-	f, err := os.Open(name)
+	text, err := os.ReadFile(name)
 	if err != nil {
 		return nil, err
 	}
-	defer f.Close()
 	var lock []Package
-	lines := bufio.NewScanner(f)
-	for n := 1; lines.Scan(); n++ {
-		fields := strings.Fields(lines.Text())
+	for i, line := range strings.Split(string(text), "\n") {
+		fields := strings.Fields(line)
 		if len(fields) == 0 || strings.HasPrefix(fields[0], "#") {
 			continue
 		}
 		if len(fields) < 3 || len(fields) > 4 || len(fields[2]) != 64 {
-			return nil, fmt.Errorf("cannot read %s, line %d: expected NAME VERSION SHA256", name, n)
+			return nil, fmt.Errorf("cannot read %s, line %d: expected NAME VERSION SHA256", name, i+1)
 		}
 		p := Package{Name: fields[0], Version: fields[1], SHA256: fields[2]}
 		if len(fields) == 4 {
@@ -53,13 +46,12 @@ func ReadLock(name string) ([]Package, error) {
 		}
 		lock = append(lock, p)
 	}
-	return lock, lines.Err()
+	return lock, nil
 }
 
 // WriteLock writes packages in the order of their names, below a comment.
 func WriteLock(name, comment string, lock []Package) error {
-	lock = slices.Clone(lock)
-	slices.SortFunc(lock, func(a, b Package) int { return strings.Compare(a.Asked(), b.Asked()) })
+	lock = slices.SortedFunc(slices.Values(lock), func(a, b Package) int { return strings.Compare(a.Asked(), b.Asked()) })
 	text := new(strings.Builder)
 	for line := range strings.Lines(comment) {
 		text.WriteString("# " + line)

@@ -59,7 +59,7 @@ func (t *Tree) library(name string, known map[string]string) error {
 	if _, ok := t.files[path]; ok {
 		return nil
 	}
-	if err := t.copy(path, file); err != nil {
+	if err := t.Copy(path, file); err != nil {
 		return err
 	}
 	if target := t.files[path].Link; target != "" {

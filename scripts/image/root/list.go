@@ -59,7 +59,7 @@ func (t *Tree) Take(dir string, patterns []string) error {
 			if err != nil {
 				return err
 			}
-			if err := t.copy(path, file); err != nil {
+			if err := t.Copy(path, file); err != nil {
 				return err
 			}
 			if f := t.files[path]; f.Link != "" {

@@ -65,8 +65,8 @@ func (t *Tree) Symlink(name, target string) {
 	t.Put(name, File{Mode: fs.ModeSymlink | 0o777, Link: target})
 }
 
-// copy adds a file, link or folder (without what is in it) of this machine.
-func (t *Tree) copy(name, from string) error {
+// Copy adds a file, link or folder (without what is in it) of this machine.
+func (t *Tree) Copy(name, from string) error {
 	info, err := os.Lstat(from)
 	if err != nil {
 		return err
@@ -89,9 +89,6 @@ func (t *Tree) copy(name, from string) error {
 	return nil
 }
 
-// Copy adds one file, link or directory of this machine.
-func (t *Tree) Copy(name, from string) error { return t.copy(name, from) }
-
 // CopyAll adds everything below a folder, at name.
 func (t *Tree) CopyAll(name, dir string) error {
 	return filepath.WalkDir(dir, func(file string, _ fs.DirEntry, err error) error {
@@ -102,7 +99,7 @@ func (t *Tree) CopyAll(name, dir string) error {
 		if err != nil {
 			return err
 		}
-		return t.copy(path.Join(name, rel), file)
+		return t.Copy(path.Join(name, rel), file)
 	})
 }
 

@@ -93,13 +93,7 @@ func Missing(tree *root.Tree, modules *kmod.Modules) ([]Need, error) {
 		return nil, err
 	}
 	names := tree.Names()
-	var missing []Need
-	for _, need := range named {
-		if !present(need, tree, names, modules) {
-			missing = append(missing, need)
-		}
-	}
-	return missing, nil
+	return slices.DeleteFunc(named, func(need Need) bool { return present(need, tree, names, modules) }), nil
 }
 
 func present(need Need, tree *root.Tree, names []string, modules *kmod.Modules) bool {
@@ -113,12 +107,7 @@ func present(need Need, tree *root.Tree, names []string, modules *kmod.Modules) 
 	case Library:
 		return slices.ContainsFunc(arch.All(), func(a arch.Arch) bool { return has(a.Libraries() + "/" + need.Name) })
 	case Firmware:
-		for _, name := range names {
-			if kmod.Match("usr/lib/firmware/"+need.Name, name) {
-				return true
-			}
-		}
-		return false
+		return slices.ContainsFunc(names, func(name string) bool { return kmod.Match("usr/lib/firmware/"+need.Name, name) })
 	}
 	return has(need.Name)
 }
