@@ -56,7 +56,10 @@ func (g *Cgroup) Dirs() map[string]string {
 	return dirs
 }
 
-// Limited returns a command line that runs another under the memory limit.
+// Limited returns a command line that runs another under the memory limit. A nil cgroup changes nothing.
 func (g *Cgroup) Limited(args ...string) []string {
+	if g == nil {
+		return args
+	}
 	return append([]string{"sh", "-ec", `echo $$ >"$0/cgroup.procs"; exec "$@"`, g.Path("memory")}, args...)
 }

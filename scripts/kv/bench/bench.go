@@ -131,15 +131,12 @@ func row(m measurement, title string, configs []cluster.Config) (err error) {
 
 // compare runs the measurement with each store in turn and prints a line for each figure.
 func compare(m measurement, title string, stores []store) error {
-	var rounds [][][]figure // of each store
+	rounds := make([][][]figure, len(stores)) // of each store
 	for range m.rounds {
 		for i, s := range stores {
 			figures, err := m.run(s)
 			if err != nil {
 				return fmt.Errorf("%s: %w", []string{"etcd", "kvd"}[i], err)
-			}
-			if len(rounds) <= i {
-				rounds = append(rounds, nil)
 			}
 			rounds[i] = append(rounds[i], figures)
 		}

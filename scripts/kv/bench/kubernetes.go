@@ -66,12 +66,7 @@ func guardedWrites(throughput, cpu string) func(store) ([]figure, error) {
 		}
 		writers.Wait()
 		all := load.Times(slices.Sorted(slices.Values(slices.Concat(times...))))
-		return []figure{
-			{"requests/s", throughput, float64(len(all)) / length.Seconds()},
-			{"CPU time of a request, µs", cpu, (s.cpu() - before) / float64(len(all))},
-			{"p50, ms", "", milliseconds(all.At(0.5))},
-			{"p99, ms", "", milliseconds(all.At(0.99))},
-		}, errors.Join(errs...)
+		return rates(all, length, s.cpu()-before, throughput, cpu), errors.Join(errs...)
 	}
 }
 

@@ -43,10 +43,7 @@ func fill(s store) ([]figure, error) {
 func limited(s store) ([]figure, error) {
 	before := s.cpu()
 	times, err := load.Run(s.endpoints(), 1, 4, 3*time.Second, always(request("KV/Range", &etcdserverpb.RangeRequest{Key: key(0), RangeEnd: behind, Limit: 10})))
-	return []figure{
-		{"requests/s", ">= 50", float64(len(times)) / 3},
-		{"CPU time of a request, µs", "", (s.cpu() - before) / float64(len(times))},
-	}, err
+	return rates(times, 3*time.Second, s.cpu()-before, ">= 50", "")[:2], err
 }
 
 // list measures a way to read all keys.

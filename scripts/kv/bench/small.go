@@ -44,12 +44,17 @@ func crowd(next func() *load.Request, throughput, cpu string) func(store) ([]fig
 		if err != nil {
 			return nil, err
 		}
-		return []figure{
-			{"requests/s", throughput, float64(len(times)) / length.Seconds()},
-			{"CPU time of a request, µs", cpu, (s.cpu() - before) / float64(len(times))},
-			{"p50, ms", "", milliseconds(times.At(0.5))},
-			{"p99, ms", "", milliseconds(times.At(0.99))},
-		}, nil
+		return rates(times, length, s.cpu()-before, throughput, cpu), nil
+	}
+}
+
+// rates returns the figures of a run that has used some CPU time, in microseconds.
+func rates(times load.Times, length time.Duration, used float64, throughput, cpu string) []figure {
+	return []figure{
+		{"requests/s", throughput, float64(len(times)) / length.Seconds()},
+		{"CPU time of a request, µs", cpu, used / float64(len(times))},
+		{"p50, ms", "", milliseconds(times.At(0.5))},
+		{"p99, ms", "", milliseconds(times.At(0.99))},
 	}
 }
 

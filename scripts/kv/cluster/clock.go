@@ -9,7 +9,6 @@ import (
 	"os"
 	"path/filepath"
 	"runtime"
-	"strconv"
 	"strings"
 	"time"
 )
@@ -122,11 +121,7 @@ func vdso(proc string) (start, end int64, err error) {
 	}
 	for line := range strings.Lines(string(maps)) {
 		if strings.HasSuffix(line, "[vdso]\n") {
-			from, to, _ := strings.Cut(strings.Fields(line)[0], "-")
-			start, err = strconv.ParseInt(from, 16, 64)
-			if err == nil {
-				end, err = strconv.ParseInt(to, 16, 64)
-			}
+			_, err = fmt.Sscanf(line, "%x-%x", &start, &end)
 			return start, end, err
 		}
 	}

@@ -29,7 +29,7 @@ type Config struct {
 	Disk    bool   // the data is not in memory, and Fill would fill the real disk
 	Relay   bool   // peers connect through a relay; see Member.SetDelay
 	Options []string
-	Limits  []*Limit // of each member; none if empty
+	Limits  []*testbed.Cgroup // of each member; none if empty
 }
 
 // Start makes a new cluster. Call Enter BEFORE.
@@ -55,7 +55,7 @@ func Start(c Config) ([]*Member, error) {
 		}
 		m.dir = filepath.Join(dir, m.Name)
 		members = append(members, m)
-		initial = append(initial, m.Name+"="+m.peerURL())
+		initial = append(initial, m.Name+"="+m.PeerURL())
 	}
 	self, err := testbed.Self()
 	if err != nil {
@@ -67,13 +67,13 @@ func Start(c Config) ([]*Member, error) {
 		return nil, err
 	}
 	for _, m := range members {
-		client, listenPeer := "http://"+m.Endpoint(), m.peerURL()
+		client, listenPeer := "http://"+m.Endpoint(), m.PeerURL()
 		if c.Relay {
 			listenPeer = "http://" + relayedAddress
 		}
 		m.args = append([]string{called, "--name=" + m.Name, "--data-dir=" + m.dir + "/data",
 			"--listen-client-urls=" + client, "--advertise-client-urls=" + client, "--listen-peer-urls=" + listenPeer,
-			"--initial-advertise-peer-urls=" + m.peerURL(), "--initial-cluster=" + strings.Join(initial, ",")}, c.Options...)
+			"--initial-advertise-peer-urls=" + m.PeerURL(), "--initial-cluster=" + strings.Join(initial, ",")}, c.Options...)
 		if m.log, err = os.Create(m.dir + ".log"); err != nil {
 			return nil, err
 		}
@@ -82,7 +82,7 @@ func Start(c Config) ([]*Member, error) {
 		}
 		if c.Relay {
 			delay := func() time.Duration { return time.Duration(m.delay.Load()) }
-			if err := m.host.Relay(strings.TrimPrefix(m.peerURL(), "http://"), relayedAddress, delay); err != nil {
+			if err := m.host.Relay(strings.TrimPrefix(m.PeerURL(), "http://"), relayedAddress, delay); err != nil {
 				return nil, fmt.Errorf("cannot start the relay of %s: %w", m.Name, err)
 			}
 		}

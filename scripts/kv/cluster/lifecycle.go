@@ -24,7 +24,7 @@ func (m *Member) Stop() error {
 // Wipe kills the process and removes its data directory.
 func (m *Member) Wipe() error {
 	m.Kill()
-	return os.RemoveAll(filepath.Join(m.dir, "data"))
+	return os.RemoveAll(m.DataDir())
 }
 
 // Install makes the next Start run another program.
@@ -40,9 +40,6 @@ func (m *Member) Install(program string) error {
 	m.args[0] = filepath.Join(dir, "etcd")
 	return os.Symlink(program, m.args[0])
 }
-
-// PeerURL is where the other members reach this one.
-func (m *Member) PeerURL() string { return m.peerURL() }
 
 // DataDir is the member's data directory.
 func (m *Member) DataDir() string { return filepath.Join(m.dir, "data") }

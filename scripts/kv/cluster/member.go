@@ -23,8 +23,8 @@ type Member struct {
 	disk            bool   // dir is a file system of its own, in memory
 	args            []string
 	log             *os.File
-	limit           *Limit       // may be nil
-	delay           atomic.Int64 // of its relay
+	limit           *testbed.Cgroup // may be nil
+	delay           atomic.Int64    // of its relay
 	host            *testbed.Host
 	wire            *testbed.Link // to the other members
 	cmd             *exec.Cmd
@@ -34,7 +34,8 @@ type Member struct {
 // Endpoint is where the member takes clients.
 func (m *Member) Endpoint() string { return address(m.cluster, clients, m.number) + ":2379" }
 
-func (m *Member) peerURL() string { return "http://" + address(m.cluster, peers, m.number) + ":2380" }
+// PeerURL is where the other members reach this one.
+func (m *Member) PeerURL() string { return "http://" + address(m.cluster, peers, m.number) + ":2380" }
 
 // PID is that of the process.
 func (m *Member) PID() int { return m.cmd.Process.Pid }
@@ -43,7 +44,7 @@ func (m *Member) PID() int { return m.cmd.Process.Pid }
 // reboot: a member must not believe a time that it has written down.
 func (m *Member) Start(ahead time.Duration) error {
 	seconds := fmt.Sprint(int(ahead.Seconds()))
-	args := m.limit.Command(append([]string{"unshare", "--time", "--monotonic", seconds, "--boottime", seconds}, m.args...)...)
+	args := m.limit.Limited(append([]string{"unshare", "--time", "--monotonic", seconds, "--boottime", seconds}, m.args...)...)
 	m.cmd = exec.Command(args[0], args[1:]...)
 	m.cmd.Stdout, m.cmd.Stderr = m.log, m.log
 	if err := m.host.Start(m.cmd); err != nil {
@@ -99,6 +100,9 @@ func (m *Member) Join() error { return m.wire.Heal() }
 // SetDelay delays everything on the connections that peers make to the member, in both
 // directions. Its cluster must have Config.Relay.
 func (m *Member) SetDelay(oneWay time.Duration) { m.delay.Store(int64(oneWay)) }
+
+// SetLimit takes effect at the member's next start. It may be nil.
+func (m *Member) SetLimit(l *testbed.Cgroup) { m.limit = l }
 
 // Throttle limits what the member receives from its peers, in bits per second; 0 lifts the limit.
 func (m *Member) Throttle(bits int) error { return m.wire.Throttle(bits) }

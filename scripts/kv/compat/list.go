@@ -1,7 +1,6 @@
 package main
 
 import (
-	"bufio"
 	"fmt"
 	"os"
 	"strings"
@@ -21,15 +20,13 @@ func (r row) passes() bool { return r.Why == "" }
 // readList reads lines of the form "common TestX", "common TestX *", which is also run by
 // `make test-full`, and "common TestX: why it cannot pass".
 func readList(path string) ([]row, error) {
-	file, err := os.Open(path)
+	text, err := os.ReadFile(path)
 	if err != nil {
 		return nil, err
 	}
-	defer file.Close()
 	var rows []row
-	lines := bufio.NewScanner(file)
-	for n := 1; lines.Scan(); n++ {
-		line := strings.TrimSpace(lines.Text())
+	for i, line := range strings.Split(string(text), "\n") {
+		line = strings.TrimSpace(line)
 		if line == "" || strings.HasPrefix(line, "#") {
 			continue
 		}
@@ -38,9 +35,9 @@ func readList(path string) ([]row, error) {
 		words := strings.Fields(test)
 		slice := len(words) == 3 && words[2] == "*"
 		if len(words) != 2 && !slice || fails && (why == "" || slice) {
-			return nil, fmt.Errorf("%s:%d: want 'SUITE TEST', 'SUITE TEST *' or 'SUITE TEST: why it fails'", path, n)
+			return nil, fmt.Errorf("%s:%d: want 'SUITE TEST', 'SUITE TEST *' or 'SUITE TEST: why it fails'", path, i+1)
 		}
 		rows = append(rows, row{Suite: words[0], Test: words[1], Slice: slice, Why: why})
 	}
-	return rows, lines.Err()
+	return rows, nil
 }

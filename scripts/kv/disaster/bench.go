@@ -15,7 +15,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/corebox-os/corebox/pkg/kv/snapshot"
-	"github.com/corebox-os/corebox/scripts/kv/cluster"
+	"github.com/corebox-os/corebox/pkg/testbed"
 )
 
 // bench prints how much longer the memory limit makes a start and a restore. Each begins with none of
@@ -39,11 +39,11 @@ func (d *drill) bench(rows string) (err error) {
 	fmt.Printf("%-30s %10s %10s %8s  %s\n", "", "no limit", "limit", "ratio", "goal")
 	for _, row := range []struct {
 		name    string
-		measure func(*cluster.Limit) (time.Duration, error)
+		measure func(*testbed.Cgroup) (time.Duration, error)
 	}{
-		{"start after a kill", func(l *cluster.Limit) (time.Duration, error) { return d.timeStart(ctx, l) }},
-		{"restore from a snapshot", func(l *cluster.Limit) (time.Duration, error) { return d.timeRestore(l) }},
-		{"restore from the log alone", func(l *cluster.Limit) (time.Duration, error) {
+		{"start after a kill", func(l *testbed.Cgroup) (time.Duration, error) { return d.timeStart(ctx, l) }},
+		{"restore from a snapshot", func(l *testbed.Cgroup) (time.Duration, error) { return d.timeRestore(l) }},
+		{"restore from the log alone", func(l *testbed.Cgroup) (time.Duration, error) {
 			return d.timeRestore(l, "--to-revision", fmt.Sprint(revision-1))
 		}},
 	} {
@@ -101,7 +101,7 @@ func (d *drill) startWithHistory(ctx context.Context) (revision int64, err error
 	return revision, os.WriteFile(note, fmt.Append(nil, revision), 0o600)
 }
 
-func (d *drill) timeStart(ctx context.Context, limit *cluster.Limit) (time.Duration, error) {
+func (d *drill) timeStart(ctx context.Context, limit *testbed.Cgroup) (time.Duration, error) {
 	m := d.members[0]
 	err := until(ctx, func(ctx context.Context) error { // so that the last commit has no freelist
 		_, err := d.client.Put(ctx, "before the kill", "")
@@ -124,13 +124,13 @@ func (d *drill) timeStart(ctx context.Context, limit *cluster.Limit) (time.Durat
 	return time.Since(start), err
 }
 
-func (d *drill) timeRestore(limit *cluster.Limit, options ...string) (time.Duration, error) {
+func (d *drill) timeRestore(limit *testbed.Cgroup, options ...string) (time.Duration, error) {
 	d.members[0].Kill()
 	if err := evict(d.dir); err != nil {
 		return 0, err
 	}
 	dir := filepath.Join(d.dir, "restored")
-	args := limit.Command(append([]string{d.program, "kvctl", "backup", "restore", d.url, "--identity", d.key, "--data-dir", dir}, options...)...)
+	args := limit.Limited(append([]string{d.program, "kvctl", "backup", "restore", d.url, "--identity", d.key, "--data-dir", dir}, options...)...)
 	start := time.Now()
 	if out, err := exec.Command(args[0], args[1:]...).CombinedOutput(); err != nil {
 		return 0, fmt.Errorf("%w: %s", err, out)

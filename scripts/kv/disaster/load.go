@@ -11,6 +11,8 @@ import (
 
 	clientv3 "go.etcd.io/etcd/client/v3"
 	"golang.org/x/sync/errgroup"
+
+	"github.com/corebox-os/corebox/pkg/base/clock"
 )
 
 const (
@@ -73,10 +75,7 @@ func (d *drill) startLoad(ctx context.Context) error {
 				attempt, cancel := context.WithTimeout(ctx, 20*time.Second)
 				do(attempt)
 				cancel()
-				select {
-				case <-time.After(interval):
-				case <-ctx.Done():
-				}
+				clock.Sleep(ctx, interval)
 			}
 		})
 	}

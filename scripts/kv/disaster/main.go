@@ -76,15 +76,13 @@ func (d *drill) run() (err error) {
 			return err
 		}
 	}
-	return d.cleanUp()
+	return d.cleanUp(ctx)
 }
 
 // cleanUp leaves only the logs.
-func (d *drill) cleanUp() error {
-	for _, m := range d.members {
-		if err := m.Wipe(); err != nil {
-			return err
-		}
+func (d *drill) cleanUp(ctx context.Context) error {
+	if err := d.loseAll(ctx); err != nil {
+		return err
 	}
 	return d.removeBackups()
 }

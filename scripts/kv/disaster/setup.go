@@ -15,6 +15,7 @@ import (
 	clientv3 "go.etcd.io/etcd/client/v3"
 	"go.uber.org/zap"
 
+	"github.com/corebox-os/corebox/pkg/testbed"
 	"github.com/corebox-os/corebox/scripts/kv/cluster"
 )
 
@@ -26,7 +27,7 @@ type drill struct {
 	memory              int64 // MiB
 
 	members        []*cluster.Member
-	limits         []*cluster.Limit
+	limits         []*testbed.Cgroup
 	client         *clientv3.Client
 	s3             *exec.Cmd
 	url, key       string // of the backups; key is a file
@@ -62,7 +63,7 @@ func (d *drill) start(ctx context.Context) error {
 		return err
 	}
 	for d.memory > 0 && len(d.limits) < d.size {
-		limit, err := cluster.NewLimit(d.memory << 20)
+		limit, err := testbed.NewCgroup(d.memory << 20)
 		if err != nil {
 			return err
 		}
@@ -159,7 +160,7 @@ func (d *drill) leader(ctx context.Context) (int, *clientv3.StatusResponse, erro
 // checkMemory fails if the limit has cost a process its life: the steps would restart a member.
 func (d *drill) checkMemory() error {
 	for i, limit := range d.limits {
-		if kills := limit.Kills(); kills > 0 {
+		if kills, _ := limit.OOMKillCount(); kills > 0 { // older kernels do not count
 			return fmt.Errorf("%s ran out of memory %d times", d.members[i].Name, kills)
 		}
 	}
@@ -171,7 +172,7 @@ func (d *drill) removeLimits() (err error) {
 		m.Kill()
 	}
 	for _, limit := range d.limits {
-		err = errors.Join(err, limit.Remove())
+		err = errors.Join(err, limit.Destroy())
 	}
 	return err
 }

@@ -241,7 +241,7 @@ func (d *drill) restore(ctx context.Context) error {
 		args := []string{d.program, "kvctl", "backup", "restore", d.url, "--identity", d.key, "--to-revision", fmt.Sprint(d.before), "--data-dir", m.DataDir(),
 			"--name", m.Name, "--initial-cluster", strings.Join(initial, ","), "--initial-advertise-peer-urls", m.PeerURL()}
 		if len(d.limits) > 0 {
-			args = d.limits[i].Command(args...)
+			args = d.limits[i].Limited(args...)
 		}
 		restores.Go(func() error {
 			out, err := exec.Command(args[0], args[1:]...).CombinedOutput()

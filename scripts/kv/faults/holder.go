@@ -26,10 +26,6 @@ const leaseSeconds = 3
 
 var lock = []byte("lock")
 
-func newHolder(id int, conn *grpc.ClientConn, start time.Time) *holder {
-	return &holder{id: id, conn: conn, start: start}
-}
-
 func (h *holder) run(ctx context.Context) {
 	for ctx.Err() == nil {
 		if h.hold(ctx) != nil {

@@ -48,7 +48,7 @@ func startLoad(ctx context.Context, members []*cluster.Member) (*load, error) {
 			l.clients.Go(func() { w.run(running) })
 		}
 		for range holders {
-			h := newHolder(len(l.holders), conn, l.start)
+			h := &holder{id: len(l.holders), conn: conn, start: l.start}
 			l.holders = append(l.holders, h)
 			l.clients.Go(func() { h.run(running) })
 		}
