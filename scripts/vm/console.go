@@ -53,15 +53,8 @@ func (c *Console) Expect(ctx context.Context, pattern string) ([]string, error) 
 	for {
 		c.mu.Lock()
 		text, closed, more := c.text[c.read:], c.closed, c.more
-		if at := re.FindSubmatchIndex(text); at != nil {
-			var match []string
-			for i := 0; i < len(at); i += 2 {
-				if at[i] < 0 {
-					match = append(match, "")
-					continue
-				}
-				match = append(match, string(text[at[i]:at[i+1]]))
-			}
+		if at := re.FindIndex(text); at != nil {
+			match := re.FindStringSubmatch(string(text))
 			c.read += at[1]
 			c.mu.Unlock()
 			return match, nil

@@ -10,51 +10,24 @@ import (
 
 // Port returns the port on 127.0.0.1 that QEMU forwards to the given TCP port of the guest.
 func (m *Machine) Port(guest int) (int, error) {
-	text, err := m.human("info usernet")
-	if err != nil {
-		return 0, err
-	}
-	match := regexp.MustCompile(`HOST_FORWARD\]\s+\d+\s+127\.0\.0\.1\s+(\d+)\s+\S+\s+` + strconv.Itoa(guest) + `\s`).FindStringSubmatch(text)
-	if match == nil {
-		return 0, fmt.Errorf("cannot find a forwarded port %d in %q", guest, text)
-	}
-	return strconv.Atoi(match[1])
+	pattern := `HOST_FORWARD\]\s+\d+\s+127\.0\.0\.1\s+(\d+)\s+\S+\s+` + strconv.Itoa(guest) + `\s`
+	return m.number(fmt.Sprint("a forwarded port ", guest), "info usernet", pattern)
 }
 
 // Writes returns how many writes the machine has made to its disk since it last started.
 func (m *Machine) Writes() (int, error) {
-	text, err := m.human("info blockstats")
-	if err != nil {
-		return 0, err
-	}
-	match := regexp.MustCompile(`(?m)^disk\b.*\bwr_operations=(\d+)`).FindStringSubmatch(text)
-	if match == nil {
-		return 0, fmt.Errorf("cannot find the disk in %q", text)
-	}
-	return strconv.Atoi(match[1])
+	return m.number("the disk", "info blockstats", `(?m)^disk\b.*\bwr_operations=(\d+)`)
 }
 
 // ThrottleDisk limits the disk to a number of bytes a second until the next boot; 0 ends the limit.
 func (m *Machine) ThrottleDisk(rate int) error {
-	refusal, err := m.human(fmt.Sprintf("block_set_io_throttle disk %d 0 0 0 0 0", rate))
-	if refusal != "" {
-		return fmt.Errorf("cannot throttle the disk: %s", refusal)
-	}
-	return err
+	return m.order("throttle the disk", fmt.Sprintf("block_set_io_throttle disk %d 0 0 0 0 0", rate))
 }
 
 // TranslatedBlocks returns how many blocks of code the emulator has translated since the
 // machine last started. Unlike a time, it hardly depends on the host's load.
 func (m *Machine) TranslatedBlocks() (int, error) {
-	text, err := m.human("info jit")
-	if err != nil {
-		return 0, err
-	}
-	match := regexp.MustCompile(`(?m)^TB count\s+(\d+)`).FindStringSubmatch(text)
-	if match == nil {
-		return 0, fmt.Errorf("cannot find the count of blocks in %q", text)
-	}
-	return strconv.Atoi(match[1])
+	return m.number("the count of blocks", "info jit", `(?m)^TB count\s+(\d+)`)
 }
 
 // AfterWrites waits until the machine has made a number of writes, or has printed pattern.
@@ -77,4 +50,26 @@ func (m *Machine) AfterWrites(ctx context.Context, writes int, pattern string) e
 		case <-time.After(20 * time.Millisecond):
 		}
 	}
+}
+
+// number returns the first group of a pattern in the output of a monitor command.
+func (m *Machine) number(what, command, pattern string) (int, error) {
+	text, err := m.human(command)
+	if err != nil {
+		return 0, err
+	}
+	match := regexp.MustCompile(pattern).FindStringSubmatch(text)
+	if match == nil {
+		return 0, fmt.Errorf("cannot find %s in %q", what, text)
+	}
+	return strconv.Atoi(match[1])
+}
+
+// order runs a monitor command that prints something only if it fails.
+func (m *Machine) order(purpose, command string) error {
+	refusal, err := m.human(command)
+	if refusal != "" {
+		return fmt.Errorf("cannot %s: %s", purpose, refusal)
+	}
+	return err
 }

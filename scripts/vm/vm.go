@@ -33,7 +33,7 @@ type Config struct {
 	Memory   int               // MiB; 1024 when zero
 	Cmdline  string            // added to the kernel's command line
 	Secrets  map[string]string // systemd credentials, by name
-	Accel    string            // "tcg" when empty; see BestAccel
+	Accel    string            // "tcg" when empty; see qemu.System.BestAccel
 	SSHPort  int               // on 127.0.0.1; a free one when zero, see Port
 	Ports    map[int]int       // more TCP ports of the guest, and where they are on 127.0.0.1; 0 is a free one
 	Args     []string          // further arguments for QEMU
@@ -124,9 +124,6 @@ func prepare(ctx context.Context, config Config) (*Machine, error) {
 	return m, nil
 }
 
-// Firmware returns the UEFI code and the template of its variables, from the package ovmf.
-func Firmware() (code, vars string, err error) { return qemu.Firmware() }
-
 // Args returns the arguments of QEMU for a machine, but for its console.
 func (m *Machine) args() []string {
 	c := m.config
@@ -173,20 +170,12 @@ func (m *Machine) Reset() error {
 
 // PlugDisk attaches the disk of a machine that was started Unplugged, as a SCSI disk.
 func (m *Machine) PlugDisk() error {
-	refusal, err := m.human("device_add scsi-hd,drive=disk")
-	if refusal != "" {
-		return fmt.Errorf("cannot hot-plug the disk: %s", refusal)
-	}
-	return err
+	return m.order("hot-plug the disk", "device_add scsi-hd,drive=disk")
 }
 
 // FailDisk makes every read and write of the disk fail, until the next boot.
 func (m *Machine) FailDisk() error {
-	refusal, err := m.human("drive_del disk")
-	if refusal != "" {
-		return fmt.Errorf("cannot make the disk fail: %s", refusal)
-	}
-	return err
+	return m.order("make the disk fail", "drive_del disk")
 }
 
 // Wait waits until the machine has switched itself off.

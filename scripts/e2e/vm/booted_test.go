@@ -74,7 +74,7 @@ func snapshotName(t *testing.T) string {
 	t.Helper()
 	emulator, err := exec.LookPath(qemu.Program)
 	require.NoError(t, err)
-	firmware, _, err := vm.Firmware()
+	firmware, _, err := qemu.Firmware()
 	require.NoError(t, err)
 	sources, err := filepath.Glob("../../vm/*.go")
 	require.NoError(t, err)
