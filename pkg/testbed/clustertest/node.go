@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"context"
 	"crypto/rand"
+	"errors"
 	"fmt"
 	"net"
 	"net/netip"
@@ -114,6 +115,16 @@ func (n *Node) Command(args ...string) *exec.Cmd {
 
 // Start starts a command on the node. It is killed when the test ends.
 func (n *Node) Start(cmd *exec.Cmd) error { return n.host.Start(cmd) }
+
+// StartLogged is Start with the command's output appended to the Log of a name.
+func (n *Node) StartLogged(cmd *exec.Cmd, name string) error {
+	log, err := os.OpenFile(n.Root.Path(name+".log"), os.O_WRONLY|os.O_CREATE|os.O_APPEND, 0o644)
+	if err != nil {
+		return err
+	}
+	cmd.Stdout, cmd.Stderr = log, log
+	return errors.Join(n.Start(cmd), log.Close())
+}
 
 // Run returns a program's standard output without surrounding space. The error has its standard error.
 func (n *Node) Run(args ...string) (string, error) {

@@ -19,6 +19,7 @@ import (
 	clientv3 "go.etcd.io/etcd/client/v3"
 
 	"github.com/corebox-os/corebox/pkg/app/node/follower"
+	"github.com/corebox-os/corebox/pkg/base/clock"
 	"github.com/corebox-os/corebox/pkg/base/version"
 	"github.com/corebox-os/corebox/pkg/cluster/authority"
 	"github.com/corebox-os/corebox/pkg/cluster/enroll"
@@ -253,9 +254,6 @@ func (s *Simulated) await(keys []string) {
 		if err == nil {
 			_ = mirror.Await(s.ctx, s.link.Store, reply.Header.Revision, keys...) // either way it reads again
 		}
-		select {
-		case <-s.ctx.Done():
-		case <-time.After(200 * time.Millisecond):
-		}
+		clock.Sleep(s.ctx, 200*time.Millisecond)
 	}
 }

@@ -171,12 +171,7 @@ func (n *Node) runOnce(name string, u *unit) bool {
 			cmd.Env = append(cmd.Env, slices.DeleteFunc(strings.Split(string(text), "\n"), func(line string) bool { return !strings.HasPrefix(line, "KVD_") })...)
 		}
 	}
-	log, err := os.OpenFile(n.Root.Path(name+".log"), os.O_WRONLY|os.O_CREATE|os.O_APPEND, 0o644)
-	if err == nil {
-		cmd.Stdout, cmd.Stderr = log, log
-		err = errors.Join(n.Start(cmd), log.Close())
-	}
-	if err != nil {
+	if err := n.StartLogged(cmd, name); err != nil {
 		n.c.t.Errorf("cannot start %s on %s: %v", name, n.Name, err)
 		return false
 	}

@@ -5,7 +5,6 @@
 package cluster
 
 import (
-	"errors"
 	"fmt"
 	"math/rand/v2"
 	"os"
@@ -143,11 +142,8 @@ func (s *soak) awaitRecovery() {
 
 // spawn starts a daemon that clustertest does not manage, with its output in NAME.log.
 func (s *soak) spawn(n *node, args ...string) *exec.Cmd {
-	log, err := os.OpenFile(n.Root.Path(args[0]+".log"), os.O_WRONLY|os.O_CREATE|os.O_APPEND, 0o644)
-	require.NoError(s.t, err)
 	cmd := n.Command(args...)
-	cmd.Stdout, cmd.Stderr = log, log
-	require.NoError(s.t, errors.Join(n.Start(cmd), log.Close()))
+	require.NoError(s.t, n.StartLogged(cmd, args[0]))
 	return cmd
 }
 

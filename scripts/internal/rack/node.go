@@ -138,14 +138,8 @@ func (n *Node) mountRoot(version string, flaw Flaw) error {
 
 // startUpdater returns a function that signals the updater and waits for its exit.
 func (n *Node) startUpdater(ctx context.Context, version string) (stop func(syscall.Signal), err error) {
-	log, err := os.OpenFile(n.Root.Path("updated.log"), os.O_WRONLY|os.O_CREATE|os.O_APPEND, 0o644)
-	if err != nil {
-		return nil, err
-	}
-	defer func() { _ = log.Close() }() // the updater has its own descriptor
 	cmd := n.Command(AppletName, version)
-	cmd.Stdout, cmd.Stderr = log, log
-	if err := n.Start(cmd); err != nil {
+	if err := n.StartLogged(cmd, "updated"); err != nil {
 		return nil, err
 	}
 	forget := context.AfterFunc(ctx, func() { _ = cmd.Process.Kill() }) // it may have exited
