@@ -10,12 +10,12 @@
 package main
 
 import (
+	"bytes"
 	"debug/elf"
 	"encoding/binary"
 	"encoding/json"
 	"errors"
 	"fmt"
-	"io"
 	"os"
 	"os/exec"
 	"strings"
@@ -128,26 +128,22 @@ func need(name string, imports map[string][]string, needed map[string]bool) erro
 func readImports() (map[string][]string, error) {
 	cmd := exec.Command("go", "list", "-deps", "-json=ImportPath,Imports", "github.com/corebox-os/corebox")
 	cmd.Stderr = os.Stderr
-	out, err := cmd.StdoutPipe()
+	out, err := cmd.Output()
 	if err != nil {
 		return nil, err
 	}
-	if err := cmd.Start(); err != nil {
-		return nil, err
-	}
-	imports, list := map[string][]string{}, json.NewDecoder(out)
-	for {
+	imports := map[string][]string{}
+	for list := json.NewDecoder(bytes.NewReader(out)); list.More(); {
 		var p struct {
 			ImportPath string
 			Imports    []string
 		}
-		if err := list.Decode(&p); err == io.EOF {
-			return imports, cmd.Wait()
-		} else if err != nil {
+		if err := list.Decode(&p); err != nil {
 			return nil, err
 		}
 		imports[p.ImportPath] = append([]string{}, p.Imports...)
 	}
+	return imports, nil
 }
 
 // readTasks returns the tasks in their order, and where in the file the table of their

@@ -12,6 +12,7 @@ import (
 	"path/filepath"
 	"syscall"
 
+	"github.com/corebox-os/corebox/pkg/base/jsonfile"
 	"github.com/corebox-os/corebox/pkg/update/payload"
 )
 
@@ -124,12 +125,9 @@ func create(from, to string) error {
 }
 
 func apply(from string) error {
-	text, err := os.ReadFile("metadata.json")
-	if err != nil {
-		return err
-	}
 	var m metadata
-	if err := json.Unmarshal(text, &m); err != nil {
+	err := jsonfile.Read("metadata.json", &m)
+	if err != nil {
 		return err
 	}
 	job := payload.Job{

@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"fmt"
 	"os"
 	"slices"
@@ -44,11 +45,8 @@ func choose(m manifest.Manifest, o options, treeVersion string) (plan, error) {
 			p.previous = r
 		}
 	}
-	if p.named {
-		return p, checkNamed(m, platform, p.next, newest.Image.Version)
-	}
-	if o.ifChanged != "" {
-		p.next = o.ifChanged
+	if p.named || o.ifChanged != "" {
+		p.next = cmp.Or(o.version, o.ifChanged)
 		return p, checkNamed(m, platform, p.next, newest.Image.Version)
 	}
 	// Unattended, the next release would bring back whatever was wrong with this one.
@@ -75,14 +73,11 @@ func versionOfRun(m manifest.Manifest, treeVersion string) (string, error) {
 	if err := manifest.ValidVersion(next); err != nil {
 		return "", err
 	}
-	raiseAbove := func(version string) {
-		if esp.CompareVersions(next, version) <= 0 {
-			next = successor(version)
-		}
-	}
 	for _, platform := range m.Platforms() {
 		for _, r := range lineOf(m.For(platform).Releases, beta) {
-			raiseAbove(r.Image.Version)
+			if esp.CompareVersions(next, r.Image.Version) <= 0 {
+				next = successor(r.Image.Version)
+			}
 		}
 	}
 	for slices.ContainsFunc(m.Platforms(), func(p manifest.Platform) bool { return isTaken(m, p, next) }) {

@@ -5,12 +5,12 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
-	"os"
 	"path/filepath"
 	"slices"
 
 	"github.com/corebox-os/corebox/pkg/base/arch"
 	"github.com/corebox-os/corebox/pkg/base/atomicfile"
+	"github.com/corebox-os/corebox/pkg/base/jsonfile"
 	"github.com/corebox-os/corebox/pkg/update/payload"
 	"github.com/corebox-os/corebox/scripts/image/debian"
 )
@@ -32,12 +32,9 @@ type shipment struct {
 // readShipment returns the zero value if there has been none.
 func readShipment(prefix string) (s shipment, err error) {
 	file := filepath.Join(prefix, shipmentFile)
-	text, err := os.ReadFile(file)
+	err = jsonfile.Read(file, &s)
 	if errors.Is(err, fs.ErrNotExist) {
 		return s, nil
-	}
-	if err == nil {
-		err = json.Unmarshal(text, &s)
 	}
 	if err == nil && slices.ContainsFunc(s.Modules, func(update string) bool { return !isModuleUpdate(update) }) {
 		err = errors.New("a module is not like PATH@VERSION")
