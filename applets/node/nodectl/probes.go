@@ -63,11 +63,7 @@ func probeAll(ctx context.Context, c *cli.Call) error {
 	ctx, stop := signal.NotifyContext(ctx, syscall.SIGTERM)
 	defer stop()
 	debug.SetGCPercent(400) // this process ends before its garbage matters
-	var dirs []string
-	for _, dir := range health.Dirs {
-		dirs = append(dirs, local.FindRoot().Path(dir))
-	}
-	checks, err := health.Load(dirs)
+	checks, err := health.Installed(string(local.FindRoot()))
 	if err != nil {
 		return err
 	}

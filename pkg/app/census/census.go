@@ -7,7 +7,6 @@ import (
 	"errors"
 	"fmt"
 	"maps"
-	"net/url"
 	"os"
 	"path/filepath"
 	"slices"
@@ -83,7 +82,7 @@ func WantOf(l projectdir.Local, s project.Service, mounts Mounts) condition.Want
 	w.HasCompleted = w.MayEnd && s.Lock == nil && exists(completedMark(l.Root, w))
 	for i := range w.Scale {
 		number := strconv.Itoa(i + 1)
-		if s.Lock == nil && exists(stoppedMark(l.Root, l.Group, s.Name, number)) { // a standby's is stopped by its unit
+		if s.Lock == nil && exists(l.StopMark(s.Name, number)) { // a standby's is stopped by its unit
 			w.Stopped = append(w.Stopped, number)
 			w.HasCompleted = false // its exit may have been noted before its stop
 		}
@@ -164,19 +163,16 @@ func (c *Census) NoteCompletions(wants []condition.Want, facts condition.Facts) 
 // NoteStop remembers whether somebody has stopped the container that has these labels. The engine
 // says that only in an event, and a prune may remove the container.
 func (c *Census) NoteStop(labels map[string]string, stopped bool) error {
-	isHeld := stopped && projectdir.Local{Root: c.Root, Group: labels[project.GroupLabel]}.Hold().Has(labels[condition.ServiceLabel])
+	l := projectdir.Local{Root: c.Root, Group: labels[project.GroupLabel]}
+	isHeld := stopped && l.Hold().Has(labels[condition.ServiceLabel])
 	if labels[condition.OneOffLabel] == "True" || isHeld {
 		return nil
 	}
-	return mark(stoppedMark(c.Root, labels[project.GroupLabel], labels[condition.ServiceLabel], labels[condition.NumberLabel]), stopped)
+	return mark(l.StopMark(labels[condition.ServiceLabel], labels[condition.NumberLabel]), stopped)
 }
 
 func completedMark(root string, w condition.Want) string {
 	return filepath.Join(root, project.RunDir, "completed", w.Group+"."+w.Service)
-}
-
-func stoppedMark(root, group, service, number string) string {
-	return filepath.Join(root, project.RunDir, "stopped", url.PathEscape(group+"."+service+"."+number)) // labels may come with an image
 }
 
 func exists(name string) bool {

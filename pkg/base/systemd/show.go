@@ -52,6 +52,22 @@ func Show(ctx context.Context, root string, q Query) (string, error) {
 	return string(output), nil
 }
 
+// Parse returns the properties of each unit in the output of `systemctl show`, which has to include Id. The lines of a property
+// that has several are joined by spaces.
+func Parse[Unit ~map[string]string](output string) (units []Unit) {
+	for block := range strings.SplitSeq(output, "\n\n") {
+		u := Unit{}
+		for line := range strings.Lines(block) {
+			key, value, _ := strings.Cut(line, "=")
+			u[key] = strings.TrimSpace(u[key] + " " + value)
+		}
+		if u["Id"] != "" {
+			units = append(units, u)
+		}
+	}
+	return units
+}
+
 func (q Query) ask(ctx context.Context, socket string) (string, error) {
 	ctx, hangUp := context.WithTimeout(ctx, 30*time.Second)
 	defer hangUp()

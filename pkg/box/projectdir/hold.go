@@ -4,7 +4,9 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
+	"net/url"
 	"os"
+	"path/filepath"
 
 	"github.com/corebox-os/corebox/pkg/base/atomicfile"
 	"github.com/corebox-os/corebox/pkg/base/jsonfile"
@@ -33,4 +35,9 @@ func (l Local) SetHold(h project.Hold) error {
 		return err
 	}
 	return atomicfile.SyncDir(l.Path())
+}
+
+// StopMark returns the file that exists, until the next boot, while a service's container with this number is stopped on request.
+func (l Local) StopMark(service, number string) string {
+	return filepath.Join(l.Root, project.RunDir, "stopped", url.PathEscape(l.Group+"."+service+"."+number)) // labels may come with an image
 }

@@ -39,12 +39,20 @@ func HeldSince(root, lock string) time.Time {
 	return info.ModTime()
 }
 
-// GroupsOnTrial returns the groups whose assignments may still be reverted. Package provision writes the file.
-func GroupsOnTrial(root string) (groups []string) {
+// FilesOnTrial returns the paths that a config has changed, and that may still be reverted. Package provision writes the list.
+func FilesOnTrial(root string) (paths []string) {
 	var changes []struct{ Path string }
 	_ = jsonfile.Read(filepath.Join(root, "/var/lib/corebox/config/undo.json"), &changes) // it exists only during a trial
 	for _, c := range changes {
-		if group, isAssignment := project.GroupOf(c.Path); isAssignment {
+		paths = append(paths, c.Path)
+	}
+	return paths
+}
+
+// GroupsOnTrial returns the groups whose assignments may still be reverted.
+func GroupsOnTrial(root string) (groups []string) {
+	for _, file := range FilesOnTrial(root) {
+		if group, isAssignment := project.GroupOf(file); isAssignment {
 			groups = append(groups, group)
 		}
 	}

@@ -8,6 +8,7 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/corebox-os/corebox/pkg/base/systemd"
 	"github.com/corebox-os/corebox/pkg/update/health"
 )
 
@@ -81,12 +82,7 @@ func microseconds(text string) int64 {
 // parseUnits needs the start of this boot, because a unit's timestamps outlast a soft reboot.
 func parseUnits(text string, bootStart int64) Units {
 	units := Units{}
-	for block := range strings.SplitSeq(strings.TrimSpace(text), "\n\n") {
-		p := map[string]string{}
-		for line := range strings.SplitSeq(block, "\n") {
-			key, value, _ := strings.Cut(line, "=")
-			p[key] = value
-		}
+	for _, p := range systemd.Parse[map[string]string](text) {
 		lastTry := max(microseconds(p["ConditionTimestampMonotonic"]), microseconds(p["InactiveExitTimestampMonotonic"]))
 		units[p["Id"]] = Unit{
 			ID: p["Id"], LoadState: p["LoadState"], ActiveState: p["ActiveState"], SubState: p["SubState"],

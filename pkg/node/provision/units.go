@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/corebox-os/corebox/pkg/base/clock"
+	"github.com/corebox-os/corebox/pkg/base/systemd"
 	"github.com/corebox-os/corebox/pkg/box/projectdir"
 	"github.com/corebox-os/corebox/pkg/model/lockfile"
 	"github.com/corebox-os/corebox/pkg/model/project"
@@ -41,25 +42,18 @@ func (n *Node) units(names []string) (units []unit, err error) {
 		return nil, nil
 	}
 	text, err := n.Output(slices.Concat([]string{"systemctl", "show", "--property=Id,LoadState,ActiveState,SubState,Result,Type,InvocationID,NRestarts,Job,ConditionResult,ConditionTimestampMonotonic,TriggeredBy,RequiredBy,BoundBy,ConsistsOf,DropInPaths", "--"}, names)...)
-	for block := range strings.SplitSeq(strings.TrimSpace(text), "\n\n") {
-		p := map[string]string{}
-		for line := range strings.Lines(block) {
-			key, value, _ := strings.Cut(strings.TrimSpace(line), "=")
-			p[key] = value
-		}
+	for _, p := range systemd.Parse[map[string]string](text) {
 		hasLock := strings.Contains(p["DropInPaths"], "/"+lockfile.DropIn)
 		wasSkipped := p["ConditionResult"] == "no" && p["ConditionTimestampMonotonic"] != "0" // otherwise nothing has tested it
 		restarts, _ := strconv.Atoi(p["NRestarts"])                                           // only a service has that
-		if p["Id"] != "" {
-			units = append(units, unit{
-				name: p["Id"], load: p["LoadState"], state: p["ActiveState"], sub: p["SubState"], result: p["Result"], kind: p["Type"],
-				invocation: p["InvocationID"], restarts: restarts, queued: p["Job"] != "", mayRest: p["ConditionResult"] == "no" || p["TriggeredBy"] != "" || hasLock,
-				isOptional: wasSkipped || p["TriggeredBy"] != "",
-				isTimed:    strings.Contains(p["TriggeredBy"], ".timer") || strings.Contains(p["TriggeredBy"], ".path"),
-				standsBy:   projectdir.UnitStandsBy(n.Root, p["DropInPaths"]),
-				dependents: strings.Fields(p["RequiredBy"] + " " + p["BoundBy"] + " " + p["ConsistsOf"]),
-			})
-		}
+		units = append(units, unit{
+			name: p["Id"], load: p["LoadState"], state: p["ActiveState"], sub: p["SubState"], result: p["Result"], kind: p["Type"],
+			invocation: p["InvocationID"], restarts: restarts, queued: p["Job"] != "", mayRest: p["ConditionResult"] == "no" || p["TriggeredBy"] != "" || hasLock,
+			isOptional: wasSkipped || p["TriggeredBy"] != "",
+			isTimed:    strings.Contains(p["TriggeredBy"], ".timer") || strings.Contains(p["TriggeredBy"], ".path"),
+			standsBy:   projectdir.UnitStandsBy(n.Root, p["DropInPaths"]),
+			dependents: strings.Fields(p["RequiredBy"] + " " + p["BoundBy"] + " " + p["ConsistsOf"]),
+		})
 	}
 	return units, err
 }
@@ -132,11 +126,7 @@ func (n *Node) checkHealth(ctx context.Context, state trialState, projects *help
 		return "", containers.Final, problem
 	}
 	starts += containers.Starts
-	var dirs []string
-	for _, dir := range health.Dirs {
-		dirs = append(dirs, n.path(dir))
-	}
-	checks, err := health.Load(dirs)
+	checks, err := health.Installed(n.Root)
 	if failures := n.Probes.Run(ctx, health.Binding(checks)); len(failures) > 0 {
 		err = failures[0]
 	}

@@ -42,17 +42,13 @@ const (
 func runHealth(ctx context.Context, env *Env) error {
 	const firstRound = "first health checks"
 	env.Report(firstRound, notYetSeen(firstRound, finding.HealthCheck))
-	var dirs []string
-	for _, dir := range health.Dirs {
-		dirs = append(dirs, env.Root.Path(dir))
-	}
 	if _, err := env.Session(ctx); err != nil { // until then nobody sees the result, and kvd may be starting
 		return err
 	}
 	ends := soakEnds{env: env, mayBeOfUpgrade: true}
 	defer ends.report(nil)
 	for {
-		checks, err := health.Load(dirs)
+		checks, err := health.Installed(string(env.Root))
 		if err != nil {
 			return err
 		}

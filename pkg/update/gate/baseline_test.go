@@ -8,6 +8,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/corebox-os/corebox/pkg/base/systemd"
 	"github.com/moby/moby/api/types/container"
 	"github.com/stretchr/testify/require"
 )
@@ -126,11 +127,7 @@ func TestDrainedWorkloadsThatStartByThemselvesStillCount(t *testing.T) {
 func FuzzParseUnits(f *testing.F) {
 	f.Add("Id=a.service\nWants=b.service \"c\\\\x2d.mount\"\n\nId=b.service\n")
 	f.Fuzz(func(t *testing.T, output string) {
-		units := parseUnits(output)
-		if len(units) == 0 {
-			t.Error("no unit")
-		}
-		for _, u := range units {
+		for _, u := range systemd.Parse[unit](output) {
 			u.names("Wants")
 			u.before(0)
 		}

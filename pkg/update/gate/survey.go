@@ -78,17 +78,9 @@ func (n Node) compare(ctx context.Context, t expectation, overdue bool) verdict 
 	return t.judge(s)
 }
 
-func (n Node) loadChecks() ([]health.Check, error) {
-	var dirs []string
-	for _, dir := range health.Dirs {
-		dirs = append(dirs, n.path(dir))
-	}
-	return health.Load(dirs)
-}
-
 // surveyChecks runs the health.d files, except those that failed before.
 func (n Node) surveyChecks(ctx context.Context, s survey, b Baseline) {
-	checks, err := n.loadChecks()
+	checks, err := health.Installed(n.root)
 	s["health checks"] = result{problem: problem(err), required: true}
 	for _, check := range health.Binding(checks) {
 		name := checkPrefix + check.Name

@@ -29,26 +29,9 @@ const unitProperties = "Id,LoadState,ActiveState,SubState,Result,UnitFileState,F
 	"Type,RemainAfterExit,ExecStart,ExecStartPost,ExecMainCode,NRestarts,ConditionResult," +
 	"ConditionTimestampMonotonic,ActiveEnterTimestampMonotonic,InactiveEnterTimestampMonotonic"
 
-// show returns at least one unit. The lines of a property that has several are joined by spaces.
 func (n Node) show(ctx context.Context, names ...string) ([]unit, error) {
 	output, err := n.systemctl(ctx, append([]string{"show", "--property=" + unitProperties, "--"}, names...)...)
-	if err != nil {
-		return nil, err
-	}
-	return parseUnits(output), nil
-}
-
-func parseUnits(output string) []unit {
-	var units []unit
-	for block := range strings.SplitSeq(strings.TrimSpace(output), "\n\n") {
-		u := unit{}
-		for line := range strings.SplitSeq(block, "\n") {
-			key, value, _ := strings.Cut(line, "=")
-			u[key] = strings.TrimSpace(u[key] + " " + value)
-		}
-		units = append(units, u)
-	}
-	return units
+	return systemd.Parse[unit](output), err
 }
 
 // Running returns an error for each of the units that should run and does not. A unit that
@@ -61,7 +44,7 @@ func Running(ctx context.Context, names ...string) error {
 	if err != nil {
 		return err
 	}
-	for _, u := range parseUnits(output) {
+	for _, u := range systemd.Parse[unit](output) {
 		if !u.active() && !u.off() {
 			err = errors.Join(err, fmt.Errorf("%s is %s", u["Id"], u.state()))
 		}
@@ -72,7 +55,7 @@ func Running(ctx context.Context, names ...string) error {
 // Off says whether a unit is known to be masked or disabled, and not running.
 func Off(ctx context.Context, name string) bool {
 	units, err := At("/").show(ctx, name)
-	return err == nil && units[0].off() && units[0]["ActiveState"] != "active"
+	return err == nil && len(units) > 0 && units[0].off() && units[0]["ActiveState"] != "active"
 }
 
 // Booting says whether the health gate of this boot has yet to finish.

@@ -23,6 +23,9 @@ func TestWhichUnitsHaveToRun(t *testing.T) {
 		notFound + wanted:             {off: true},
 		skipped + wanted:              {off: true},
 	} {
+		if !strings.Contains(properties, "Id=") {
+			properties += " Id=a.service"
+		}
 		withSystemctl(t, `printf '%s\n' `+properties)
 		err, off := Running(t.Context(), "a.service"), Off(t.Context(), "a.service")
 		if (err != nil) != want.fails || off != want.off {

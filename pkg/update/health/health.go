@@ -35,6 +35,15 @@ type Check struct {
 	Script string
 }
 
+// Installed is Load for the Dirs of the node that has this root directory.
+func Installed(root string) ([]Check, error) {
+	var dirs []string
+	for _, dir := range Dirs {
+		dirs = append(dirs, filepath.Join(root, dir))
+	}
+	return Load(dirs)
+}
+
 // Load reads the checks of all dirs, sorted by name. A missing dir holds none; an empty
 // file takes its namesake's checks away. Beside an error it returns the checks that it could
 // read, because those may explain it.

@@ -83,12 +83,7 @@ func (n Node) showUnits(ctx context.Context, names []string) (units []unit, err 
 	}
 	const properties = "Id,LoadState,ActiveState,SubState,Result,InvocationID,NRestarts,ConditionResult,ConditionTimestampMonotonic,DropInPaths,Job,Requires"
 	text, err := systemd.Show(ctx, string(n.Root), systemd.Query{Properties: properties, Units: names})
-	for block := range strings.SplitSeq(text, "\n\n") {
-		p := map[string]string{}
-		for line := range strings.Lines(block) {
-			key, value, _ := strings.Cut(strings.TrimSpace(line), "=")
-			p[key] = value
-		}
+	for _, p := range systemd.Parse[map[string]string](text) {
 		u := unit{name: p["Id"], load: p["LoadState"], state: p["ActiveState"], sub: p["SubState"], result: p["Result"], invocation: p["InvocationID"]}
 		u.restarts, _ = strconv.Atoi(p["NRestarts"]) // only services have it
 		u.hasJob, u.requires = p["Job"] != "", strings.Fields(p["Requires"])
@@ -98,9 +93,7 @@ func (n Node) showUnits(ctx context.Context, names []string) (units []unit, err 
 		if u.state == "failed" && u.standsBy {
 			u.state = "inactive"
 		}
-		if u.name != "" {
-			units = append(units, u)
-		}
+		units = append(units, u)
 	}
 	return units, err
 }

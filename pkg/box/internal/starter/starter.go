@@ -42,8 +42,8 @@ func Check(ctx context.Context, root string, c Container, destination string) er
 	if err != nil {
 		return fmt.Errorf("cannot tell whether %s would start it again: %w", names[0], err)
 	}
-	for block := range strings.SplitSeq(text, "\n\n") {
-		if u := parseUnit(block); u.mayStart() {
+	for _, u := range systemd.Parse[unit](text) {
+		if u.mayStart() {
 			return u.refusal(groupOf(root, cmp.Or(u["SourcePath"], u["FragmentPath"])), destination)
 		}
 	}
@@ -68,15 +68,6 @@ func checkApplication(root string, labels map[string]string, destination string)
 
 // A unit has the properties that systemd shows.
 type unit map[string]string
-
-func parseUnit(block string) unit {
-	u := unit{}
-	for line := range strings.Lines(block) {
-		key, value, _ := strings.Cut(strings.TrimSpace(line), "=")
-		u[key] = value
-	}
-	return u
-}
 
 // mayStart reports whether the unit runs, or whether a boot or a trigger would start it.
 func (u unit) mayStart() bool {

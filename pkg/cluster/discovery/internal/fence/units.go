@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"strings"
 
+	"github.com/corebox-os/corebox/pkg/base/systemd"
 	"github.com/corebox-os/corebox/pkg/model/lockfile"
 )
 
@@ -37,18 +38,11 @@ func (s System) Show(ctx context.Context, names []string) ([]Unit, error) {
 		return nil, err
 	}
 	var units []Unit
-	for block := range strings.SplitSeq(strings.TrimSpace(text), "\n\n") {
-		p := map[string]string{}
-		for line := range strings.Lines(block) {
-			key, value, _ := strings.Cut(strings.TrimSpace(line), "=")
-			p[key] = value
-		}
-		if p["Id"] != "" {
-			units = append(units, Unit{
-				Name: p["Id"], load: p["LoadState"], state: p["ActiveState"], sub: p["SubState"], result: p["Result"], kind: p["Type"], Restarts: p["NRestarts"],
-				queued: p["Job"] != "", wanted: p["WantedBy"] != "", guarded: strings.Contains(p["DropInPaths"], "/"+lockfile.DropIn),
-			})
-		}
+	for _, p := range systemd.Parse[map[string]string](text) {
+		units = append(units, Unit{
+			Name: p["Id"], load: p["LoadState"], state: p["ActiveState"], sub: p["SubState"], result: p["Result"], kind: p["Type"], Restarts: p["NRestarts"],
+			queued: p["Job"] != "", wanted: p["WantedBy"] != "", guarded: strings.Contains(p["DropInPaths"], "/"+lockfile.DropIn),
+		})
 	}
 	if len(units) != len(names) {
 		return nil, fmt.Errorf("systemctl has shown %d of %d units", len(units), len(names))
