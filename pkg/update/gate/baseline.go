@@ -18,6 +18,7 @@ import (
 	"time"
 
 	"github.com/corebox-os/corebox/pkg/base/atomicfile"
+	"github.com/corebox-os/corebox/pkg/model/baseline"
 )
 
 // Dir is the updater's directory on STATE.
@@ -26,6 +27,8 @@ const Dir = "/var/lib/corebox/update"
 // A Baseline is what worked under the old version, and later the verdict on the new one.
 type Baseline struct {
 	Works map[string]bool `json:"works"`
+	// Origins says for some entries of Works what made them run. A baseline may lack it.
+	Origins map[string]origin `json:"origins,omitempty"`
 	// BootTime is how long the old version took to reach multi-user.target.
 	BootTime time.Duration `json:"bootTime,omitempty"`
 	// StartPeriod is the longest that a container's health check allows for its start.
@@ -58,6 +61,15 @@ func (b Baseline) dropStale() {
 	if !b.Final {
 		maps.DeleteFunc(b.Works, func(name string, _ bool) bool { return isWorkload(name) })
 	}
+}
+
+// expects says whether something has to work. What the baseline does not know has to only if it is required.
+func (b Baseline) expects(name string, required bool) bool {
+	before := baseline.Baseline[string]{Others: baseline.Of(required)}
+	if worked, known := b.Works[name]; known {
+		before.States = map[string]baseline.State{name: baseline.Of(worked)}
+	}
+	return before.Expects(name)
 }
 
 // worked lists the names with a prefix that worked, without the prefix.

@@ -1,11 +1,13 @@
 package gate
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"net/netip"
 	"path/filepath"
 	"slices"
+	"strconv"
 	"strings"
 	"time"
 
@@ -19,6 +21,7 @@ import (
 type engineState struct {
 	containers []containerState
 	warnings   []string // boxd starts even if it cannot read some of its records, and warns of each
+	stopped    []string // the names of the containers that were stopped or removed on request in this boot
 }
 
 type containerState struct {
@@ -37,7 +40,7 @@ type containerState struct {
 }
 
 // prefix returns the rule that brings a container back after a reboot, or "" if none does.
-func (c containerState) prefix(units map[string]unit) string {
+func (c containerState) prefix(hasUnit bool) string {
 	stopped := c.status == container.StateExited
 	switch {
 	case c.policy.IsAlways():
@@ -46,18 +49,34 @@ func (c containerState) prefix(units map[string]unit) string {
 		return containerPrefix
 	case c.startsWithGroup():
 		return groupPrefix
+	case hasUnit:
+		return managedPrefix
 	}
-	for _, u := range units {
+	return ""
+}
+
+// unit returns the name of the unit that runs a container, or "".
+func (c containerState) unit(units map[string]unit) string {
+	for name, u := range units {
 		if u.active() && u.runsContainer(c.name) {
-			return managedPrefix
+			return name
 		}
 	}
 	return ""
 }
 
+// replica returns the zero value for a container that no group keeps running.
+func (c containerState) replica() replica {
+	if !c.startsWithGroup() {
+		return replica{}
+	}
+	number, _ := strconv.Atoi(c.labels[condition.NumberLabel]) // 0 is within every scale
+	return replica{c.labels[project.GroupLabel], c.labels[condition.ServiceLabel], number}
+}
+
 // startsWithGroup leaves out a container that may end, and one that may be another node's turn after the reboot.
 func (c containerState) startsWithGroup() bool {
-	isService := c.labels[project.GroupLabel] != "" && c.labels["com.docker.compose.oneoff"] != "True"
+	isService := c.labels[project.GroupLabel] != "" && c.labels[condition.OneOffLabel] != "True"
 	return isService && c.labels[project.CompletesLabel] == "" && c.labels[project.LockLabel] == ""
 }
 
@@ -91,22 +110,23 @@ func staysWith(command []string, name string) bool {
 	return isClient && stays && slices.Contains(arguments[1:], name)
 }
 
-// surveyEngine returns the containers, and false if boxd does not respond.
-func (n Node) surveyEngine(ctx context.Context, s survey) ([]containerState, bool) {
+// surveyEngine returns false if boxd does not respond.
+func (n Node) surveyEngine(ctx context.Context, s survey) (engineState, bool) {
 	state, err := n.engine(ctx)
 	s[engineName] = result{problem: problem(err)}
 	if err != nil {
-		return nil, false
+		return engineState{}, false
 	}
 	s["boxd records"] = result{problem: strings.Join(state.warnings, "; ")}
-	return state.containers, true
+	return state, true
 }
 
 // captureContainers surveys the containers that will come back with their sites, and returns their longest start period.
 func (n Node) captureContainers(ctx context.Context, s survey, units map[string]unit) (startPeriod time.Duration) {
-	containers, _ := n.surveyEngine(ctx, s)
-	for _, c := range containers {
-		prefix := c.prefix(units)
+	engine, _ := n.surveyEngine(ctx, s)
+	for _, c := range engine.containers {
+		owner := c.unit(units)
+		prefix := c.prefix(owner != "")
 		if prefix == "" {
 			continue
 		}
@@ -114,30 +134,49 @@ func (n Node) captureContainers(ctx context.Context, s survey, units map[string]
 		r := n.containerResult(ctx, c, container.Starting, container.Healthy)
 		// Draining may have failed its check on purpose, until the hooks after the gate.
 		r.exempt = r.problem != "" && c.status == container.StateRunning
+		r.origin = s.belowUnit(owner, unitPrefix+"boxd.service")
+		r.origin.Replica = c.replica()
+		if c.startsWithGroup() {
+			r.origin.add(n, project.AssignmentPath(r.origin.Replica.Group))
+		}
 		s[prefix+c.name] = r
 		startPeriod = max(startPeriod, c.startPeriod)
 	}
-	n.captureSites(ctx, s, containers)
+	n.captureSites(ctx, s, engine.containers)
 	return startPeriod
 }
 
 // surveyContainers looks for the containers and the sites of the baseline.
 func (n Node) surveyContainers(ctx context.Context, s survey, b Baseline) {
-	containers, responds := n.surveyEngine(ctx, s)
+	engine, responds := n.surveyEngine(ctx, s)
 	if !responds {
 		return
 	}
 	for _, prefix := range []string{containerPrefix, managedPrefix, groupPrefix} {
 		for _, name := range b.worked(prefix) {
-			i := slices.IndexFunc(containers, func(c containerState) bool { return c.name == name })
-			if i < 0 {
-				s[prefix+name] = result{problem: "missing"}
-				continue
-			}
-			s[prefix+name] = n.containerResult(ctx, containers[i], container.Starting, container.Unhealthy)
+			s[prefix+name] = n.surveyContainer(ctx, engine, prefix, name, b.Origins[prefix+name].Replica)
 		}
 	}
-	n.surveySites(ctx, s, b, containers)
+	n.surveySites(ctx, s, b, slices.DeleteFunc(engine.containers, func(c containerState) bool { return !n.isWanted(c.replica()) }))
+}
+
+// surveyContainer takes the replica that the container was, if the baseline knows it.
+func (n Node) surveyContainer(ctx context.Context, engine engineState, prefix, name string, was replica) result {
+	i := slices.IndexFunc(engine.containers, func(c containerState) bool { return c.name == name })
+	if i < 0 && was.Service != "" { // a revision may have renamed it
+		i = slices.IndexFunc(engine.containers, func(c containerState) bool { return c.replica() == was })
+	}
+	r, runs := result{problem: "missing", absent: was.Service == ""}, false
+	if i >= 0 {
+		c := engine.containers[i]
+		r, runs = n.containerResult(ctx, c, container.Starting, container.Unhealthy), c.status == container.StateRunning
+		was = cmp.Or(was, c.replica())
+	}
+	// A unit or a group also stops a container that has failed, so only the others' stops are surely the operator's.
+	isOperators := prefix == containerPrefix && was.Service == ""
+	isStopped := isOperators && !runs && slices.Contains(engine.stopped, name)
+	r.exempt = isStopped || !n.isWanted(was)
+	return r
 }
 
 // containerResult runs the container's health check itself if its health is one of recheck,

@@ -8,11 +8,13 @@ import (
 	"fmt"
 	"net"
 	"net/http"
+	"net/url"
 	"slices"
 	"strings"
 	"time"
 
 	"github.com/moby/moby/api/types/container"
+	"github.com/moby/moby/api/types/events"
 )
 
 const dockerSocket = "/run/docker.sock"
@@ -30,6 +32,8 @@ type (
 		ExitCode *int
 	}
 	noContent struct{}
+	// engineEvents come one after the other, and not as an array.
+	engineEvents []events.Message
 )
 
 func (e engineClient) state(ctx context.Context) (engineState, error) {
@@ -43,7 +47,7 @@ func (e engineClient) state(ctx context.Context) (engineState, error) {
 	if err != nil {
 		return engineState{}, err
 	}
-	state := engineState{warnings: info.Warnings}
+	state := engineState{warnings: info.Warnings, stopped: e.stopped(ctx)}
 	for _, summary := range list {
 		c, err := call[container.InspectResponse](ctx, e, "/containers/"+summary.ID+"/json", nil)
 		if errors.Is(err, errNotFound) { // removed since
@@ -57,6 +61,24 @@ func (e engineClient) state(ctx context.Context) (engineState, error) {
 		}
 	}
 	return state, nil
+}
+
+// stopped returns engineState.stopped. The engine tells that only in its events, and without them no stop is an excuse.
+func (e engineClient) stopped(ctx context.Context) (names []string) {
+	now := time.Now().UTC()
+	period := url.Values{"since": {now.Add(-uptime()).Format(time.RFC3339Nano)}, "until": {now.Format(time.RFC3339Nano)}}
+	history, _ := call[engineEvents](ctx, e, "/events?"+period.Encode(), nil)
+	for _, event := range history {
+		name := event.Actor.Attributes["name"]
+		switch {
+		case event.Type != events.ContainerEventType:
+		case event.Action == events.ActionStart:
+			names = slices.DeleteFunc(names, func(other string) bool { return other == name })
+		case event.Action == events.ActionStop, event.Action == events.ActionKill, event.Action == events.ActionDestroy:
+			names = append(names, name)
+		}
+	}
+	return names
 }
 
 func describe(c container.InspectResponse) containerState {
@@ -134,7 +156,7 @@ func (e engineClient) runHealthTest(ctx context.Context, c containerState) error
 }
 
 type engineResponse interface {
-	[]container.Summary | container.InspectResponse | engineInfo | execCreated | execState | noContent
+	[]container.Summary | container.InspectResponse | engineInfo | execCreated | execState | noContent | engineEvents
 }
 
 // call is a GET, or with a body a POST.
@@ -156,14 +178,23 @@ func call[T engineResponse](ctx context.Context, e engineClient, path string, bo
 		return value, err
 	}
 	defer func() { _ = response.Body.Close() }()
-	_, empty := any(value).(noContent)
 	switch {
 	case response.StatusCode == http.StatusNotFound:
-		err = errNotFound
+		return value, errNotFound
 	case response.StatusCode >= http.StatusMultipleChoices:
-		err = fmt.Errorf("%s %s: %s", method, path, response.Status)
-	case !empty:
-		err = json.NewDecoder(response.Body).Decode(&value)
+		return value, fmt.Errorf("%s %s: %s", method, path, response.Status)
+	}
+	decoder := json.NewDecoder(response.Body)
+	switch into := any(&value).(type) {
+	case *noContent:
+	case *engineEvents:
+		for err == nil && decoder.More() {
+			var event events.Message
+			err = decoder.Decode(&event)
+			*into = append(*into, event)
+		}
+	default:
+		err = decoder.Decode(into)
 	}
 	return value, err
 }

@@ -22,4 +22,6 @@ func TestUpdateMustKeepItsExtensions(t *testing.T) {
 	wantOutcome(t, h, kept)
 	require.NoError(t, os.RemoveAll(filepath.Join(h.root, "run/extensions")))
 	wantOutcome(t, h, "rejected: extension zfs: not merged")
+	h.write(extension.ConfigDir+"/a.conf", "iscsi")
+	wantOutcome(t, h, kept)
 }

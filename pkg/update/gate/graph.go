@@ -5,7 +5,6 @@ import (
 	"maps"
 	"os"
 	"path/filepath"
-	"slices"
 	"strings"
 )
 
@@ -28,12 +27,10 @@ func (n Node) walk(ctx context.Context, from, properties []string, keep func(uni
 				continue
 			}
 			found[u["Id"]] = u
-			for _, property := range properties {
-				for _, name := range u.names(property) {
-					if !seen[name] {
-						seen[name] = true
-						level = append(level, name)
-					}
+			for _, name := range u.names(properties...) {
+				if !seen[name] {
+					seen[name] = true
+					level = append(level, name)
 				}
 			}
 		}
@@ -41,11 +38,13 @@ func (n Node) walk(ctx context.Context, from, properties []string, keep func(uni
 	return found, nil
 }
 
+// pulls are the properties by which one unit starts others.
+func pulls() []string { return []string{"Wants", "Requires", "BindsTo", "Upholds"} }
+
 // reachedUnits returns the units that the next boot will pull in. What a timer, a socket or a
 // path starts on demand is not among them.
 func (n Node) reachedUnits(ctx context.Context) (map[string]unit, error) {
-	pulls := []string{"Wants", "Requires", "BindsTo", "Upholds"}
-	return n.walk(ctx, []string{"default.target"}, pulls, func(u unit) bool { return u.fromImage() || !u.volatile() })
+	return n.walk(ctx, []string{"default.target"}, pulls(), func(u unit) bool { return u.fromImage() || !u.volatile() })
 }
 
 // unitsAfterGate returns the units that are ordered after the gate. Waiting for one would be a deadlock.
@@ -85,8 +84,13 @@ func (n Node) surveyUnits(ctx context.Context, s survey, t expectation, prefix s
 	units, err := n.show(ctx, names...)
 	now := n.uptime()
 	for _, u := range units {
-		lacksFile := u.skipped() && n.lacksSystemFile(u)
-		s[prefix+u["Id"]] = t.after(prefix, u, now, lacksFile)
+		id := u["Id"]
+		r := t.after(prefix, u, now, u.skipped() && n.lacksSystemFile(u))
+		isInactive := u["ActiveState"] == "inactive"
+		isLostByGenerator := u["LoadState"] == "not-found" && n.isGenerated(id, t.Origins[prefix+id])
+		r.absent = (isInactive || u.off()) && !isLostByGenerator
+		r.exempt = r.exempt || isInactive && isCore(id) && n.isDisabled(id)
+		s[prefix+id] = r
 	}
 	return err
 }
@@ -114,12 +118,9 @@ func (n Node) lacksSystemFile(u unit) bool {
 func systemFileIn(line string) string {
 	key, path, _ := strings.Cut(strings.TrimSpace(line), "=")
 	path = strings.TrimSpace(path)
-	startsWith := func(text string, prefixes ...string) bool {
-		return slices.ContainsFunc(prefixes, func(prefix string) bool { return strings.HasPrefix(text, prefix) })
-	}
-	aboutFile := startsWith(key, "ConditionPath", "ConditionFile", "ConditionDirectory")
-	provided := startsWith(path, "/usr/", "/bin/", "/sbin/", "/lib/", "/dev/", "/proc/", "/sys/")
-	operators := startsWith(path, "/usr/local/")
+	aboutFile := hasPrefix(key, "ConditionPath", "ConditionFile", "ConditionDirectory")
+	provided := hasPrefix(path, "/usr/", "/bin/", "/sbin/", "/lib/", "/dev/", "/proc/", "/sys/")
+	operators := hasPrefix(path, "/usr/local/")
 	hasSpecifier := strings.Contains(path, "%")
 	if !aboutFile || !provided || operators || hasSpecifier {
 		return ""

@@ -49,6 +49,7 @@ type host struct {
 	containers map[string]containerState
 	sick       map[string]bool // containers whose health check fails
 	warnings   []string
+	stopped    []string // on request
 	services   []service
 	updater    control.Status
 
@@ -162,7 +163,7 @@ func (h *host) node() Node {
 		network: func() survey { return h.network },
 		store:   func(context.Context, config.KV) error { return h.storeErr },
 		engine: func(context.Context) (engineState, error) {
-			return engineState{containers: slices.Collect(maps.Values(h.containers)), warnings: h.warnings}, h.engineErr
+			return engineState{containers: slices.Collect(maps.Values(h.containers)), warnings: h.warnings, stopped: h.stopped}, h.engineErr
 		},
 		runHealthTest: func(_ context.Context, c containerState) error {
 			if h.sick[c.name] {

@@ -41,9 +41,12 @@ type result struct {
 	problem  string // "" if it works
 	required bool   // also when the baseline does not know it
 	exempt   bool   // it is not meant to run
+	absent   bool   // it has not failed, but is missing or was not started
 	young    bool   // it has only just started, and may yet crash
 	flapping bool   // it was restarted a moment ago
 	outage   bool   // the problem may well be outside this node
+
+	origin *origin // only in a capture
 }
 
 // A survey holds results by name.
@@ -62,9 +65,11 @@ func isWorkload(name string) bool {
 	if isUnit {
 		return !isCore(unit)
 	}
-	return slices.ContainsFunc([]string{bootPrefix, containerPrefix, managedPrefix, groupPrefix, servicePrefix, sitePrefix}, func(prefix string) bool {
-		return strings.HasPrefix(name, prefix)
-	})
+	return hasPrefix(name, bootPrefix, containerPrefix, managedPrefix, groupPrefix, servicePrefix, sitePrefix)
+}
+
+func hasPrefix(text string, prefixes ...string) bool {
+	return slices.ContainsFunc(prefixes, func(prefix string) bool { return strings.HasPrefix(text, prefix) })
 }
 
 func (s survey) works() map[string]bool {
@@ -112,15 +117,12 @@ func (b Baseline) judge(now survey) verdict {
 
 // regression says what is wrong with something that worked before, or is new and required.
 func (b Baseline) regression(name string, r result) string {
-	worked, known := b.Works[name]
-	brokenBefore := known && !worked // or a degraded node could never take the fix
-	optional := !known && !r.required
 	switch {
-	case r.exempt, brokenBefore, optional:
+	case r.exempt, !b.expects(name, r.required):
 		return ""
 	case r.problem != "":
 		return r.problem
-	case r.young && known:
+	case r.young && b.Works[name]:
 		return fmt.Sprintf("has not stayed up for %v", settle)
 	}
 	return ""

@@ -17,6 +17,16 @@ const (
 
 func isNetwork(name string) bool { return strings.HasPrefix(name, "IPv") }
 
+// surveyNetwork lets a config take away a kind of address or a route, but never the last address.
+func (n Node) surveyNetwork(s survey) {
+	found := n.network()
+	hasAddress := found["IPv4"+addressSuffix].problem == "" || found["IPv6"+addressSuffix].problem == ""
+	for name, r := range found {
+		r.absent = r.problem != "" && hasAddress
+		s[name] = r
+	}
+}
+
 // network surveys the kinds of addresses and default routes that the host has. A missing one is
 // an outage if the host does its part, and waits for a cable, a DHCP server or a router.
 func network() survey {

@@ -82,9 +82,7 @@ func (n Node) beginTrial(ctx context.Context) (expectation, error) {
 
 // awaitsBoot says whether multi-user.target can be expected before the gate passes.
 func (t expectation) awaitsBoot() bool {
-	worked, known := t.Works[unitPrefix+multiUser]
-	hungBefore := known && !worked
-	return !hungBefore && t.afterGate[multiUser] == nil
+	return t.expects(unitPrefix+multiUser, true) && t.afterGate[multiUser] == nil
 }
 
 // joinBoot waits for the boot's own job, which costs less than polling. The comparison judges

@@ -5,6 +5,7 @@ import (
 	"context"
 	"encoding/json"
 	"os"
+	"slices"
 	"strings"
 
 	"github.com/corebox-os/corebox/pkg/base/drainer"
@@ -71,10 +72,15 @@ func (s survey) add(v service) {
 func (n Node) captureServices(ctx context.Context, s survey, units map[string]unit) {
 	registered := survey{}
 	for _, v := range n.services(ctx) {
-		declared := n.exists(servicesDir + "/" + v.ID + ".conf")
-		if v.comesBack(s, units, declared) {
-			registered.add(v)
+		file := servicesDir + "/" + v.ID + ".conf"
+		if !v.comesBack(s, units, n.exists(file)) {
+			continue
 		}
+		registered.add(v)
+		r := registered[v.name()]
+		r.origin = s.belowUnit(v.Unit, v.containerEntries()...)
+		r.origin.add(n, file)
+		registered[v.name()] = r
 	}
 	for name, r := range registered {
 		// Draining may have failed its check on purpose, until the hooks after the gate.
@@ -83,18 +89,22 @@ func (n Node) captureServices(ctx context.Context, s survey, units map[string]un
 	}
 }
 
-func (v service) comesBack(s survey, units map[string]unit, declared bool) bool {
+// containerEntries returns the names that the container of a service may have in a survey.
+func (v service) containerEntries() []string {
 	owner, _, isContainer := strings.Cut(v.ID, ":")
-	if isContainer {
-		_, byPolicy := s[containerPrefix+owner]
-		_, byUnit := s[managedPrefix+owner]
-		_, byGroup := s[groupPrefix+owner]
-		drained := s[containerPrefix+owner].exempt || s[managedPrefix+owner].exempt || s[groupPrefix+owner].exempt
-		if drained {
-			return false // noded may not have noticed yet
-		}
+	if !isContainer {
+		return nil
+	}
+	return []string{containerPrefix + owner, managedPrefix + owner, groupPrefix + owner}
+}
+
+func (v service) comesBack(s survey, units map[string]unit, declared bool) bool {
+	if entries := v.containerEntries(); entries != nil {
+		startsAgain := slices.ContainsFunc(entries, func(name string) bool {
+			r, isKnown := s[name]
+			return isKnown && !r.exempt // noded may not have noticed a drain yet
+		})
 		coveredByContainer := v.Check == "container" // and noded would wait for the engine's interval
-		startsAgain := byPolicy || byUnit || byGroup
 		return startsAgain && !coveredByContainer
 	}
 	u, unitStarts := units[v.Unit]
@@ -114,7 +124,7 @@ func (n Node) surveyServices(ctx context.Context, s survey, b Baseline) {
 	for _, name := range b.worked(servicePrefix) {
 		r, found := registered[servicePrefix+name]
 		if !found {
-			r.problem = "not registered"
+			r.problem, r.absent = "not registered", true
 		}
 		s[servicePrefix+name] = r
 	}

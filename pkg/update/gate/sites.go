@@ -11,7 +11,6 @@ import (
 
 	"github.com/corebox-os/corebox/pkg/box/httpprobe"
 	"github.com/corebox-os/corebox/pkg/box/projectdir"
-	"github.com/corebox-os/corebox/pkg/model/condition"
 	"github.com/corebox-os/corebox/pkg/model/project"
 )
 
@@ -34,7 +33,7 @@ func (n Node) sites(containers []containerState) (all []site) {
 		for _, assigned := range a.Services {
 			s, _ := l.Definition(assigned.DefinitionID)
 			own := slices.DeleteFunc(slices.Clone(containers), func(c containerState) bool {
-				return !c.startsWithGroup() || c.labels[project.GroupLabel] != l.Group || c.labels[condition.ServiceLabel] != assigned.Name
+				return c.replica().Group != l.Group || c.replica().Service != assigned.Name
 			})
 			for _, route := range s.Routes {
 				if !route.IsUnchecked && !s.IsStopped() && len(own) > 0 {
@@ -74,7 +73,8 @@ func (n Node) captureSites(ctx context.Context, s survey, containers []container
 	sites := n.sites(containers)
 	for i, status := range requestAll(ctx, sites, capturePatience) {
 		one := sites[i]
-		var r result
+		r := result{origin: newOrigin()}
+		r.origin.add(n, project.AssignmentPath(one.containers[0].replica().Group))
 		if !status.IsAnswer() {
 			r.problem = status.String()
 			// Draining may have put up a maintenance page, until the hooks after the gate.

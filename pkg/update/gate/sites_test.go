@@ -16,6 +16,7 @@ import (
 	mobynetwork "github.com/moby/moby/api/types/network"
 	"github.com/stretchr/testify/require"
 
+	"github.com/corebox-os/corebox/pkg/box/projectdir"
 	"github.com/corebox-os/corebox/pkg/model/condition"
 	"github.com/corebox-os/corebox/pkg/model/project"
 	"github.com/corebox-os/corebox/pkg/update/internal/lock"
@@ -74,7 +75,11 @@ func TestSites(t *testing.T) {
 		"failed before":    {(*shop).breaks, asIs, kept},
 		"is unchecked":     {func(s *shop) { s.route.IsUnchecked = true; s.assign() }, (*shop).breaks, kept},
 		"has left":         {asIs, func(s *shop) { s.breaks(); s.write(project.AssignmentPath("shop"), "{}") }, kept},
-		"has standbys":     {func(s *shop) { s.containers["shop-web-1"].labels[project.LockLabel] = "web" }, (*shop).breaks, kept},
+		"was stopped": {asIs, func(s *shop) {
+			s.breaks()
+			s.write(projectdir.Local{Root: "/", Group: "shop"}.StopMark("web", "0"), "")
+		}, kept},
+		"has standbys": {func(s *shop) { s.containers["shop-web-1"].labels[project.LockLabel] = "web" }, (*shop).breaks, kept},
 		"starts slowly": {asIs, func(s *shop) {
 			s.breaks()
 			s.at(8*time.Minute, func() { s.status.Store(http.StatusOK) })

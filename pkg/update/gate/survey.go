@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"maps"
 
 	"github.com/corebox-os/corebox/pkg/update/health"
 	"github.com/corebox-os/corebox/pkg/update/internal/lock"
@@ -22,10 +21,20 @@ func (n Node) Capture(ctx context.Context) (Baseline, error) {
 	b := Baseline{BootTime: units[multiUser].time("ActiveEnter")}
 	s := survey{}
 	now := n.uptime()
-	for _, u := range units {
-		maps.Copy(s, u.before(now))
+	origins := n.unitOrigins(units)
+	for id, u := range units {
+		for name, r := range u.before(now) {
+			if o, isOwn := origins[id]; isOwn {
+				r.origin = &o
+			}
+			s[name] = r
+		}
 	}
-	maps.Copy(s, n.network())
+	ofNetwork := &origin{Files: map[string]string{networkDir: n.digest(networkDir)}}
+	for name, r := range n.network() {
+		r.origin = ofNetwork
+		s[name] = r
+	}
 	n.surveyChecks(ctx, s, Baseline{})
 	n.surveyExtensions(s)
 	if s.active("kvd.service") {
@@ -35,7 +44,7 @@ func (n Node) Capture(ctx context.Context) (Baseline, error) {
 		b.StartPeriod = n.captureContainers(ctx, s, units)
 	}
 	n.captureServices(ctx, s, units)
-	b.Works = s.works()
+	b.Works, b.Origins = s.works(), s.origins()
 	return b, ctx.Err()
 }
 
@@ -43,12 +52,19 @@ func (n Node) Capture(ctx context.Context) (Baseline, error) {
 // what they call; but once the gate is overdue, it has to know of all units, and whether there
 // is a quorum.
 func (n Node) compare(ctx context.Context, t expectation, overdue bool) verdict {
-	s := survey{}
+	s, since := survey{}, n.editsSince(t.Baseline)
+	judge := func() verdict {
+		since.exempt(s, t.Origins, overdue)
+		v := t.judge(s)
+		// A config on trial can explain any failure until it is confirmed or reverted.
+		v.Outage = v.Outage || !v.passed() && len(since.onTrial) > 0
+		return v
+	}
 	if err := n.surveyUnits(ctx, s, t, unitPrefix, multiUser, "updated.service"); err != nil {
 		return verdict{Reason: err.Error()}
 	}
 	for _, prefix := range []string{bootPrefix, systemPrefix} {
-		if !overdue && !t.judge(s).passed() {
+		if !overdue && !judge().passed() {
 			break
 		}
 		if err := n.surveyUnits(ctx, s, t, prefix); err != nil {
@@ -56,14 +72,14 @@ func (n Node) compare(ctx context.Context, t expectation, overdue bool) verdict 
 		}
 	}
 	expected := func(name, unit string) bool { return t.Works[name] && !s[unitPrefix+unit].exempt }
-	unitsPassed := t.judge(s).passed()
+	unitsPassed := judge().passed()
 	worthProbing := unitsPassed || overdue
 	if expected(storeName, "kvd.service") && worthProbing {
 		n.surveyStore(ctx, s)
 	}
-	maps.Copy(s, n.network())
+	n.surveyNetwork(s)
 	if !unitsPassed {
-		return t.judge(s)
+		return judge()
 	}
 	n.surveyChecks(ctx, s, t.Baseline)
 	n.surveyExtensions(s)
@@ -72,10 +88,10 @@ func (n Node) compare(ctx context.Context, t expectation, overdue bool) verdict 
 	}
 	n.surveyServices(ctx, s, t.Baseline)
 	needsUpdater := t.newVersion && !s[unitPrefix+"updated.service"].exempt
-	if needsUpdater && t.judge(s).passed() {
+	if needsUpdater && judge().passed() {
 		n.surveyUpdater(ctx, s, t.Baseline)
 	}
-	return t.judge(s)
+	return judge()
 }
 
 // surveyChecks runs the health.d files, except those that failed before.
@@ -84,12 +100,9 @@ func (n Node) surveyChecks(ctx context.Context, s survey, b Baseline) {
 	s["health checks"] = result{problem: problem(err), required: true}
 	for _, check := range health.Binding(checks) {
 		name := checkPrefix + check.Name
-		worked, known := b.Works[name]
-		brokenBefore := known && !worked
-		if brokenBefore {
-			continue
+		if b.expects(name, true) {
+			s[name] = result{problem: problem(run(ctx, check)), required: true}
 		}
-		s[name] = result{problem: problem(run(ctx, check)), required: true}
 	}
 }
 

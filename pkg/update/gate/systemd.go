@@ -24,9 +24,9 @@ func systemctl(ctx context.Context, args ...string) (string, error) {
 	return string(output), nil
 }
 
-const unitProperties = "Id,LoadState,ActiveState,SubState,Result,UnitFileState,FragmentPath,DropInPaths," +
-	"Wants,Requires,BindsTo,Upholds,Before,WantedBy,RequiredBy," +
-	"Type,RemainAfterExit,ExecStart,ExecStartPost,ExecMainCode,NRestarts,ConditionResult," +
+const unitProperties = "Id,LoadState,ActiveState,SubState,Result,UnitFileState,FragmentPath,SourcePath,DropInPaths," +
+	"Wants,Requires,BindsTo,Upholds,Triggers,Before,WantedBy,RequiredBy," +
+	"Type,Restart,RemainAfterExit,ExecStart,ExecStartPost,ExecMainCode,NRestarts,ConditionResult," +
 	"ConditionTimestampMonotonic,ActiveEnterTimestampMonotonic,InactiveEnterTimestampMonotonic"
 
 func (n Node) show(ctx context.Context, names ...string) ([]unit, error) {

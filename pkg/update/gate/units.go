@@ -25,9 +25,11 @@ func (u unit) time(event string) time.Duration {
 	return time.Duration(micros) * time.Microsecond
 }
 
-// names returns the units in a property. systemctl quotes those with a backslash.
-func (u unit) names(property string) []string {
-	names := strings.Fields(u[property])
+// names returns the units in some properties. systemctl quotes those with a backslash.
+func (u unit) names(properties ...string) (names []string) {
+	for _, property := range properties {
+		names = append(names, strings.Fields(u[property])...)
+	}
 	for i, name := range names {
 		unquoted, err := strconv.Unquote(name)
 		if err == nil {
@@ -71,6 +73,13 @@ func (u unit) finishedByItself() bool {
 	brief := u.time("InactiveEnter")-u.time("ActiveEnter") < steady
 	ranToItsEnd := exited && brief
 	return u["Type"] == "oneshot" || ranToItsEnd
+}
+
+// stoppedOnRequest says whether a service has ended well in this boot, in a way that it does not by itself.
+func (u unit) stoppedOnRequest() bool {
+	wasKilled := u["ExecMainCode"] == "2"
+	wouldStay := u["Restart"] == "always" || u["RemainAfterExit"] == "yes"
+	return u.finished() && (wasKilled || wouldStay)
 }
 
 // volatile says whether the unit, or the link that enables it, is gone after a reboot.
@@ -176,7 +185,7 @@ func (t expectation) after(prefix string, u unit, now time.Duration, lacksFile b
 		ranOnce := u.skipped() && !lacksFile
 		// It stays failed if the network comes late. The addresses and routes are judged instead.
 		gaveUpWaiting := name == "systemd-networkd-wait-online.service" && u["Result"] == "exit-code"
-		r.exempt = u.maskedByOperator() || waitsForGate || ranOnce || gaveUpWaiting
+		r.exempt = u.maskedByOperator() || u.stoppedOnRequest() || waitsForGate || ranOnce || gaveUpWaiting
 	}
 	return r
 }
