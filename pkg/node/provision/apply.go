@@ -40,9 +40,7 @@ func visible(changes []change.Change) []change.Change {
 // Diff returns what Apply would change.
 func (n *Node) Diff(ctx context.Context, d Document) ([]change.Change, error) {
 	changes, err := n.changesFor(ctx, d)
-	if lockout := n.checkAccess(changes); lockout != nil {
-		n.logf("warning: %v", lockout)
-	}
+	n.warn(n.checkAccess(changes))
 	if err != nil {
 		return visible(changes), err
 	}
@@ -77,10 +75,8 @@ func (n *Node) Apply(ctx context.Context, d Document, trial time.Duration) (made
 		if err != nil {
 			return err
 		}
-		if err := n.checkSecrets(n.secretNeeds(changes)); err != nil { // of a new unit, which waits
-			n.logf("warning: %v", err)
-		}
-		if trial > 0 { // first, so that it also fires if this process dies
+		n.warn(n.checkSecrets(n.secretNeeds(changes))) // of a new unit, which waits
+		if trial > 0 {                                 // first, so that it also fires if this process dies
 			if err := n.startTimer(trial); err != nil {
 				return err
 			}

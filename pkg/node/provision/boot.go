@@ -77,9 +77,7 @@ func (n *Node) Boot(ctx context.Context) error {
 	if b.rebooting {
 		return err
 	}
-	if err := n.activateInBoot(b.changes); err != nil {
-		n.logf("warning: %v", err)
-	}
+	n.warn(n.activateInBoot(b.changes))
 	switch {
 	case err == nil:
 		return nil

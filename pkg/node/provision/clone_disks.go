@@ -64,7 +64,7 @@ func (b *boot) rebootForDisks() (rebooting bool) {
 	}
 	b.logf("rebooting to mount the new disks")
 	if err := b.shutDown("reboot.target"); err != nil {
-		b.logf("warning: %v", err)
+		b.warn(err)
 		return false
 	}
 	return true

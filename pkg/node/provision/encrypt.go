@@ -145,9 +145,7 @@ func (b *boot) noteUse(data source.Data) {
 	if len(b.admitted) == 0 && len(data.Keys) == 0 && !b.reachable() {
 		return
 	}
-	if err := atomicfile.Write(b.path(usedFile), nil, 0o600); err != nil {
-		b.logf("warning: %v", err)
-	}
+	b.warn(atomicfile.Write(b.path(usedFile), nil, 0o600))
 }
 
 // checkEncryption refuses to apply a config that would take a plain STATE for an encrypted one.

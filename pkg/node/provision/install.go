@@ -80,7 +80,7 @@ func (b *boot) install(ctx context.Context, rule string) error {
 		return i.stayUp(ctx, text)
 	}
 	if err != nil && installer.HasUEFI() {
-		b.logf("warning: %v", err)
+		b.warn(err)
 	}
 	b.logf("corebox is installed on %s; rebooting", i.disk.Path)
 	b.rebooting = true
@@ -117,7 +117,7 @@ func (i *installation) write(ctx context.Context, text string) error {
 func (i *installation) choose(ctx context.Context, rule installer.Rule) error {
 	i.settle()
 	if _, err := source.EnableIDE("/sys"); err != nil {
-		i.logf("warning: %v", err)
+		i.warn(err)
 	}
 	var earlier []installer.Disk
 	for start := time.Now(); ; {
@@ -190,9 +190,7 @@ func (i *installation) stayUp(ctx context.Context, reason string) error {
 	}
 	problems := i.report
 	i.report = document.Report{} // those of the config would keep the network from being set up
-	if err := i.platformNetwork(ctx, data); err != nil {
-		i.logf("warning: %v", err)
-	}
+	i.warn(i.platformNetwork(ctx, data))
 	i.report = problems
 	d := i.document(data)
 	return i.admitOwner(config.Load(d.Name, d.Text, config.Options{}, new(document.Report)))

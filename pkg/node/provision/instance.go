@@ -277,9 +277,7 @@ func (b *boot) replaceNetwork(files []network.File) error {
 	if err := sw.begin(func() error { return b.commit(changes) }); err != nil {
 		return err
 	}
-	if err := sw.finish(); err != nil {
-		b.logf("warning: %v", err)
-	}
+	b.warn(sw.finish())
 	return nil
 }
 

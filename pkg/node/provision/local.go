@@ -118,9 +118,7 @@ func InDirectory(root string, log io.Writer) *Node {
 
 // settle waits until udev has loaded the drivers and made the links of the known devices.
 func (n *Node) settle() {
-	if err := n.Run("udevadm", "settle", "--timeout=120"); err != nil {
-		n.logf("warning: %v", err)
-	}
+	n.warn(n.Run("udevadm", "settle", "--timeout=120"))
 }
 
 // address asks the cloud, or else waits for a network card to get an address.

@@ -17,9 +17,7 @@ import (
 func (n *Node) localDrives() (source.Data, error) {
 	n.settle()
 	found, err := source.EnableIDE("/sys")
-	if err != nil {
-		n.logf("warning: %v", err)
-	}
+	n.warn(err)
 	if found {
 		n.settle()
 	}

@@ -144,7 +144,7 @@ func (n *Node) checkOwnAccess(changes []change.Change, isTrial bool) error {
 	if !isTrial {
 		return loss
 	}
-	n.logf("warning: %v", loss)
+	n.warn(loss)
 	return os.WriteFile(mark, nil, 0o600)
 }
 
@@ -168,7 +168,5 @@ func (b *boot) warnOfLockout() {
 		"Add a key at the platform and restart, or create the node again with a corrected config.\n"+
 		"For a node without logins, have the config create %s", loss, allowLockoutFile)
 	b.logf("warning: %s", text)
-	if err := b.writeFile(noticeFile, "Warning: "+strings.ReplaceAll(text, `\`, `\\`)+".\n\n"); err != nil {
-		b.logf("warning: %v", err)
-	}
+	b.warn(b.writeFile(noticeFile, "Warning: "+strings.ReplaceAll(text, `\`, `\\`)+".\n\n"))
 }

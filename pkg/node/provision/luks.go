@@ -72,16 +72,12 @@ func (n *Node) stopWaitingFor(v disks.Encrypted) {
 	for _, link := range v.Links() {
 		command = append(command, systemdunit.UnitNamePathEscape(link)+".device")
 	}
-	if err := n.Run(command...); err != nil {
-		n.logf("warning: %v", err)
-	}
+	n.warn(n.Run(command...))
 }
 
 // noteLocked leaves a reason for LockedVolumes, or removes it.
 func (n *Node) noteLocked(reason error) {
-	if err := writeReason(n.path(lockedFile), reason); err != nil {
-		n.logf("warning: %v", err)
-	}
+	n.warn(writeReason(n.path(lockedFile), reason))
 }
 
 func writeReason(file string, reason error) error {

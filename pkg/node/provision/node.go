@@ -85,6 +85,13 @@ func (n *Node) logf(format string, args ...any) {
 	}
 }
 
+// warn logs an error that must not stop the work. It takes nil.
+func (n *Node) warn(err error) {
+	if err != nil {
+		n.logf("warning: %v", err)
+	}
+}
+
 // locked runs work while no other process changes the config.
 func (n *Node) locked(work func() error) error {
 	if err := os.Mkdir(n.path(stateDir), 0o700); err == nil {

@@ -32,9 +32,7 @@ func (n *Node) cards() network.Cards {
 		return nil
 	}
 	cards, err := n.listCards()
-	if err != nil {
-		n.logf("warning: %v", err)
-	}
+	n.warn(err)
 	return cards
 }
 
@@ -55,9 +53,7 @@ func (b *boot) platformNetwork(ctx context.Context, data source.Data) error {
 		return err
 	}
 	b.changes = earlier // these are activated now
-	if err := b.activateInBoot(changes); err != nil {
-		b.logf("warning: %v", err)
-	}
+	b.warn(b.activateInBoot(changes))
 	return nil
 }
 
@@ -121,9 +117,7 @@ func (b *boot) tellPlatform(ctx context.Context, failure error) {
 	if problems := b.report.Errors(); failure != nil && len(problems) > 0 {
 		failure = fmt.Errorf("%w: %s", failure, problems[0])
 	}
-	if err := b.Host.Report(ctx, failure); err != nil {
-		b.logf("warning: %v", err)
-	}
+	b.warn(b.Host.Report(ctx, failure))
 }
 
 // document joins the source's user data and vendor data. If vendor data would get a valid config

@@ -63,9 +63,7 @@ func (n *Node) fetchNeeds(ctx context.Context, needs prestart.Needs, changes []c
 		if err != nil && !image.Optional && !mayPassLater {
 			return err
 		}
-		if err != nil {
-			n.logf("warning: %v", err)
-		}
+		n.warn(err)
 	}
 	return nil
 }

@@ -6,6 +6,7 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"slices"
 	"strings"
 	"time"
 
@@ -70,9 +71,7 @@ func (n *Node) startProjects(ctx context.Context, projects *helpercall.Session, 
 
 // retryProjects hands a restore that has failed to the unit of the boot, which tries until it succeeds.
 func (n *Node) retryProjects() {
-	if err := n.Run("systemctl", "--no-block", "restart", "corebox-compose.service"); err != nil {
-		n.logf("warning: %v", err)
-	}
+	n.warn(n.Run("systemctl", "--no-block", "restart", "corebox-compose.service"))
 }
 
 // restoreProjects follows a revert, which nothing may prevent. It returns what is not as it was before the trial, or "", and the
@@ -82,7 +81,7 @@ func (n *Node) restoreProjects(groups []string) (left, outcome string) {
 	defer cancel()
 	v, err := n.runProjects(ctx, project.Restore, groups)
 	if err != nil {
-		n.logf("warning: %v", err)
+		n.warn(err)
 		isClosed := len(n.closed(groups)) > 0
 		n.retryProjects()
 		if isClosed { // the report stays in the store when the node has long succeeded
@@ -123,10 +122,27 @@ func (n *Node) withLeft(failure error, id string) error {
 // judgeServices returns the first reason not to keep the trial's config, among the registered services and the templates.
 func (n *Node) judgeServices(state trialState, now []drainer.Result) error {
 	state.Services.worked = workedPorts(n.Root, now)
+	for _, r := range now {
+		if r.Container && r.Problem != "" && !n.mayHaveStarted(state, r) {
+			state.Services.untouched = append(state.Services.untouched, r.ID)
+		}
+	}
 	if err := state.Services.judge(n.withoutOtherProjects(state.Services, now)); err != nil {
 		return err
 	}
 	return n.noteUnusedPorts(state, now)
+}
+
+// mayHaveStarted reports whether a trial can have started the container of a service.
+func (n *Node) mayHaveStarted(state trialState, r drainer.Result) bool {
+	switch {
+	case r.Group == "", r.Lock != "":
+		return len(state.Services.Units) > 0 || slices.Contains(state.Projects, r.Group)
+	case !slices.Contains(state.Projects, r.Group):
+		return false
+	}
+	a, _ := projectdir.Local{Root: n.Root, Group: r.Group}.Assignment() // in doubt, it has
+	return !slices.ContainsFunc(a.Services, func(s project.Assigned) bool { return s.Name == r.Port.Service && !s.Changed })
 }
 
 // noteUnusedPorts keeps the new ports that a trial accepts without a listener from being problems of the node. A port

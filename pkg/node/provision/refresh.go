@@ -162,9 +162,7 @@ func (r *refresh) store(beforeReboot bool) error {
 	for _, c := range changes {
 		r.logf("%v", c)
 	}
-	if err := sw.finish(); err != nil {
-		r.logf("warning: %v", err)
-	}
+	r.warn(sw.finish())
 	return nil
 }
 

@@ -84,9 +84,7 @@ func (n *Node) keepEdits() {
 	if err == nil {
 		err = n.keepCopies(edited)
 	}
-	if err != nil {
-		n.logf("warning: %v", err)
-	}
+	n.warn(err)
 }
 
 // keepCopies copies the files and links that changes replace, and says where to.

@@ -10,6 +10,7 @@ import (
 	"strings"
 
 	"github.com/corebox-os/corebox/pkg/base/drainer"
+	"github.com/corebox-os/corebox/pkg/model/baseline"
 	"github.com/corebox-os/corebox/pkg/model/errcode"
 	"github.com/corebox-os/corebox/pkg/node/change"
 	"github.com/corebox-os/corebox/pkg/node/internal/unitset"
@@ -34,7 +35,9 @@ type serviceGate struct {
 	Projects bool `json:"projects,omitempty"`
 
 	// worked are the IDs of the present ports that have ever accepted a connection, also before a stop of their service.
-	worked          []string
+	worked []string
+	// untouched are the IDs of the present services whose containers the trial cannot have started.
+	untouched       []string
 	awaitsListeners bool // on new ports, whose programs may still be starting
 }
 
@@ -87,13 +90,9 @@ func (g serviceGate) interrupted(results []drainer.Result) (ids []string) {
 
 // judge returns the first reason not to keep the trial's config.
 func (g serviceGate) judge(now []drainer.Result) error {
+	before := g.excuses(now)
 	for _, r := range now {
-		old, existed := find(g.Before, r)
-		// Otherwise one broken service would block every revision, also those of other groups.
-		brokenBefore := existed && old.Problem != ""
-		untouched := old.Version == r.Version && !g.concerns(r.Unit)
-		exempt := brokenBefore && untouched
-		if r.Problem != "" && !exempt && !g.isUnused(r, now) {
+		if before.IsWorse(resultKeyOf(r), baseline.Of(r.Problem == "")) && !g.isUnused(r, now) {
 			return describe(r)
 		}
 	}
@@ -105,6 +104,33 @@ func (g serviceGate) judge(now []drainer.Result) error {
 		}
 	}
 	return nil
+}
+
+// excuses covers what did not work before the trial, and what the trial does not change. Otherwise one broken service would
+// block every revision, also those of other groups.
+func (g serviceGate) excuses(now []drainer.Result) baseline.Baseline[resultKey] {
+	var excused []resultKey
+	for _, r := range now {
+		old, existed := find(g.Before, r)
+		isSame := existed && old.Version == r.Version && !g.concerns(r.Unit)
+		worked := existed && old.Problem == ""
+		// A container that keeps crashing gets a new Version at each start, and has no service in between.
+		if !worked && (isSame || slices.Contains(g.untouched, r.ID)) {
+			excused = append(excused, resultKeyOf(r))
+		}
+	}
+	return baseline.Excusing(excused...)
+}
+
+// noteRecoveries ends the excuses of what works now, and reports whether there were any.
+func (g serviceGate) noteRecoveries(now []drainer.Result) (hasRecovered bool) {
+	for i, old := range g.Before {
+		r, exists := find(now, old)
+		if exists && old.Problem != "" && r.Problem == "" {
+			g.Before[i].Problem, hasRecovered = "", true
+		}
+	}
+	return hasRecovered
 }
 
 // mayRemove reports whether the trial can have taken a service away on purpose. If a unit has
@@ -156,8 +182,16 @@ func (g serviceGate) regression(now []drainer.Result) error {
 	return nil
 }
 
+// A resultKey is the same for all results about one thing.
+type resultKey struct {
+	kind drainer.Kind
+	id   string
+}
+
+func resultKeyOf(r drainer.Result) resultKey { return resultKey{r.Kind, r.ID} }
+
 func find(results []drainer.Result, like drainer.Result) (drainer.Result, bool) {
-	i := slices.IndexFunc(results, func(r drainer.Result) bool { return r.Kind == like.Kind && r.ID == like.ID })
+	i := slices.IndexFunc(results, func(r drainer.Result) bool { return resultKeyOf(r) == resultKeyOf(like) })
 	if i < 0 {
 		return drainer.Result{}, false
 	}

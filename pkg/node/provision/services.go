@@ -138,9 +138,7 @@ func (n *Node) drainBeforeRevert(g serviceGate) {
 	if err == nil {
 		err = n.drainServices(ctx, g, results)
 	}
-	if err != nil {
-		n.logf("warning: %v", err)
-	}
+	n.warn(err)
 }
 
 // ResumeServices ends the drain of a trial of groups, AFTER it was confirmed or reverted. After a
@@ -157,9 +155,7 @@ func (n *Node) ResumeServices(ctx context.Context, trialID string, patience time
 			n.logf("warning: after the revert: %v", err)
 		}
 	}
-	if err := n.noded().Undrain(ctx, drainer.Rollout); err != nil {
-		n.logf("warning: %v", err)
-	}
+	n.warn(n.noded().Undrain(ctx, drainer.Rollout))
 }
 
 func (n *Node) recovered(ctx context.Context, state trialState) error {

@@ -100,9 +100,7 @@ func (b *boot) populate(mountPoints []string, data source.Data) error {
 	for _, dir := range mountPoints {
 		command = append(command, "--prefix="+dir)
 	}
-	if err := b.Run(command...); err != nil {
-		b.logf("warning: %v", err)
-	}
+	b.warn(b.Run(command...))
 	return b.commit(b.platformKeys(config.DefaultUser, data.Keys))
 }
 
@@ -147,9 +145,7 @@ func (n *Node) growState() {
 	if n.grow == nil || !n.state().Pending() {
 		return
 	}
-	if err := n.grow(); err != nil {
-		n.logf("warning: %v", err)
-	}
+	n.warn(n.grow())
 }
 
 // recordList returns the change that stores a list of arrays or encrypted volumes for later boots, or none for an empty list.

@@ -80,9 +80,7 @@ func (n *Node) planGroupSwitch(changes []change.Change) (*unitSwitch, error) {
 // The units that ran are to run again.
 func (n *Node) forceSwitch(changes []change.Change, ran []string) *unitSwitch {
 	sw := &unitSwitch{node: n, changes: changes, isForced: true}
-	if err := sw.plan(ran); err != nil {
-		n.logf("warning: %v", err)
-	}
+	n.warn(sw.plan(ran))
 	return sw
 }
 
@@ -162,7 +160,7 @@ func (n *Node) beginRevert(ran []string) *unitSwitch {
 	}
 	sw := n.forceSwitch(reversal, ran)
 	if err := sw.stop(); err != nil {
-		n.logf("warning: %v", err)
+		n.warn(err)
 		sw.left = append(sw.left, err.Error())
 	}
 	return sw

@@ -85,7 +85,7 @@ func (s *script) result() error {
 func (sw *unitSwitch) begin(write func() error) error {
 	err := sw.stop()
 	if err != nil && sw.isForced {
-		sw.node.logf("warning: %v", err)
+		sw.node.warn(err)
 		err = nil
 	}
 	if err == nil {
@@ -105,7 +105,7 @@ func (sw *unitSwitch) stop() error {
 	s.wake(sw.steps.BeforeStop)
 	s.stop(sw.steps.Stop)
 	if s.err != nil { // finish stops them again, and that counts
-		sw.node.logf("warning: %v", s.err)
+		sw.node.warn(s.err)
 		sw.mayLeaveOrphans = true
 	}
 	return sw.deleteOutdated()

@@ -25,9 +25,7 @@ func (n *Node) startTransaction(ctx context.Context, t Trial, projects *helperca
 	defer cancel()
 	timer.Go(func() {
 		for clock.Sleep(ctx, t.Expiry/3) {
-			if err := n.trialLocked(func() error { return n.putOffRevert(t) }); err != nil {
-				n.logf("warning: %v", err)
-			}
+			n.warn(n.trialLocked(func() error { return n.putOffRevert(t) }))
 		}
 	})
 	return n.startProjects(ctx, projects, false)
@@ -62,7 +60,7 @@ func (n *Node) EndTransactions(groups []string) {
 	ctx, cancel := context.WithTimeout(context.Background(), restoreTimeout)
 	defer cancel()
 	if _, err := n.runProjects(ctx, project.Recreate, groups); err != nil {
-		n.logf("warning: %v", err)
+		n.warn(err)
 		n.retryProjects() // it may be open, with its workers still stopped
 	}
 }

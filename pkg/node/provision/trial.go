@@ -46,6 +46,9 @@ type trialState struct {
 	Left     string   `json:"left,omitempty"`     // what their revert has not undone
 	Outcome  string   `json:"outcome,omitempty"`  // see project.Verdict
 
+	// FailedChecks are the names of the health checks that failed before the first attempt, and have not passed since.
+	FailedChecks []string `json:"failedChecks,omitempty"`
+
 	Cause    errcode.Cause `json:"cause,omitzero"` // of Failure
 	Services serviceGate   `json:"services,omitzero"`
 }
@@ -106,7 +109,7 @@ func (n *Node) TryGroups(ctx context.Context, t Trial) error {
 		return nil
 	}
 	if t.Restore {
-		n.logf("warning: %v", err)
+		n.warn(err)
 		return nil
 	}
 	undoErr := n.trialLocked(func() error {
@@ -165,8 +168,12 @@ func (n *Node) beginTrial(ctx context.Context, t Trial) (trialState, error) {
 	} else if sw, err = n.planGroupSwitch(changes); err != nil {
 		return state, err
 	}
-	before := sw.affected()
+	before, failedChecks := sw.affected(), state.FailedChecks
+	if state.Attempts == 0 { // later, an earlier attempt or a reboot may be the cause
+		failedChecks = n.checksFailingBefore(ctx, changes, t.Timeout)
+	}
 	state = trialState{ID: t.ID, Attempts: state.Attempts + 1, Units: sw.steps.Watched, Running: slices.Clone(sw.Unfinished.Ran), Projects: changedProjects(changes)}
+	state.FailedChecks = failedChecks
 	for _, u := range before {
 		if u.state == "active" {
 			state.Running = append(state.Running, u.name)
@@ -206,9 +213,7 @@ func (n *Node) armTrial(state trialState, expiry time.Duration) error {
 func (n *Node) revertGroups(reason error) ([]change.Change, error) {
 	log := n.trialLog()
 	if !log.Touches(groupsFile) {
-		if err := n.resumeSwitch(); err != nil {
-			n.logf("warning: %v", err)
-		}
+		n.warn(n.resumeSwitch())
 		return nil, nil
 	}
 	state, err := n.trialState()
@@ -233,9 +238,7 @@ func (n *Node) revertGroups(reason error) ([]change.Change, error) {
 	if err != nil {
 		return undone, err
 	}
-	if err := sw.finish(); err != nil {
-		n.logf("warning: %v", err)
-	}
+	n.warn(sw.finish())
 	n.revertProjects(state, changedProjects(undone), sw.left)
 	if err := log.Commit(); err != nil {
 		return undone, err // the timer stays, and tries again

@@ -47,7 +47,7 @@ func TestAResumedTrialReportsTheCauseOfItsFailure(t *testing.T) {
 		_, err = n.RevertGroups(reason)
 		n.must(err)
 	}
-	_, _, ofCheck := n.checkHealth(t.Context(), state, n.session(nil), nil)
+	_, _, ofCheck := n.checkHealth(t.Context(), &state, n.session(nil), nil)
 	for _, err := range []error{n.TryGroups(t.Context(), trial), n.ConfirmGroups(trial.ID), ofCheck} {
 		require.ErrorContains(t, err, "it is broken")
 		require.Equal(t, cause, errcode.CauseOf(err))

@@ -18,7 +18,6 @@ import (
 	"github.com/corebox-os/corebox/pkg/model/lockfile"
 	"github.com/corebox-os/corebox/pkg/model/project"
 	"github.com/corebox-os/corebox/pkg/node/helpercall"
-	"github.com/corebox-os/corebox/pkg/update/health"
 )
 
 // A unit is what systemd says about one.
@@ -92,7 +91,7 @@ func firstCause(units []unit, u unit, problem error) (unit, error) {
 }
 
 // checkHealth runs one round of checks. starts changes whenever a service has started anew.
-func (n *Node) checkHealth(ctx context.Context, state trialState, projects *helpercall.Session, restarts restartCounts) (starts string, final bool, problem error) {
+func (n *Node) checkHealth(ctx context.Context, state *trialState, projects *helpercall.Session, restarts restartCounts) (starts string, final bool, problem error) {
 	now, err := n.trialState()
 	stillOnTrial := now.ID == state.ID && now.Active && n.trialLog().Open()
 	if err == nil && !stillOnTrial {
@@ -125,19 +124,7 @@ func (n *Node) checkHealth(ctx context.Context, state trialState, projects *help
 	if problem != nil {
 		return "", containers.Final, problem
 	}
-	starts += containers.Starts
-	checks, err := health.Installed(n.Root)
-	if failures := n.Probes.Run(ctx, health.Binding(checks)); len(failures) > 0 {
-		err = failures[0]
-	}
-	if err != nil {
-		return starts, false, err
-	}
-	services, err := n.checkServicesInFull(ctx)
-	if err != nil {
-		return starts, false, err
-	}
-	return starts, false, n.judgeServices(state, services)
+	return starts + containers.Starts, false, n.checkNode(ctx, state)
 }
 
 // listenPatience is how long a trial waits for a Compose service to listen on any of the ports that it newly publishes.
@@ -154,7 +141,7 @@ func (n *Node) awaitHealth(ctx context.Context, state trialState, projects *help
 	patience := min(listenPatience, (deadline.Sub(began)-settle)/2)
 	for {
 		state.Services.awaitsListeners = time.Since(began) < patience
-		starts, final, problem := n.checkHealth(ctx, state, projects, restarts)
+		starts, final, problem := n.checkHealth(ctx, &state, projects, restarts)
 		switch {
 		case final:
 			return problem
