@@ -12,6 +12,7 @@ import (
 	"github.com/corebox-os/corebox/pkg/cluster/registry"
 	"github.com/corebox-os/corebox/pkg/cluster/uplink"
 	"github.com/corebox-os/corebox/pkg/control/rollout"
+	"github.com/corebox-os/corebox/pkg/model/baseline"
 	"github.com/corebox-os/corebox/pkg/model/layout"
 )
 
@@ -70,10 +71,10 @@ func (e *Env) ownReplicaReady() bool { return e.Connected() && e.link.AtOwn() }
 // notice, since noded goes on through another replica.
 func sparingReplica(env *Env, machine follower.Machine) follower.Machine {
 	return func(ctx context.Context, request follower.Request) (follower.Reply, error) {
-		readyBefore := env.ownReplicaReady()
+		before := baseline.Baseline[string]{Others: baseline.Of(env.ownReplicaReady())}
 		reply, err := machine(ctx, request)
 		applied := request.Verb == follower.Try && err == nil && reply.Failure == ""
-		if !applied || !readyBefore {
+		if !applied || !before.Expects(env.Name) {
 			return reply, err
 		}
 		limit := rollout.Turn{Timeout: request.Trial.Timeout}.Reach()

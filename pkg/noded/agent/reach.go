@@ -16,14 +16,15 @@ import (
 	"github.com/corebox-os/corebox/pkg/base/jsonfile"
 	"github.com/corebox-os/corebox/pkg/cluster/reach"
 	"github.com/corebox-os/corebox/pkg/control/rollout"
+	"github.com/corebox-os/corebox/pkg/model/baseline"
 )
 
 // baselineFile outlasts a config that restarts noded, which would otherwise take the changed
 // node for the baseline.
 const baselineFile = "/run/corebox/reach.json"
 
-// A baseline has the paths that worked before a trial.
-type baseline struct {
+// workingPaths are the paths that worked before a trial.
+type workingPaths struct {
 	Trial string       `json:"trial"`
 	Paths []reach.Path `json:"paths"`
 }
@@ -52,13 +53,13 @@ func sparingNewConnections(env *Env, machine follower.Machine) follower.Machine 
 }
 
 func pathsBefore(ctx context.Context, env *Env, trial string) ([]reach.Path, error) {
-	var b baseline
+	var b workingPaths
 	text, _ := os.ReadFile(env.Root.Path(baselineFile)) // absent before the first trial
 	if json.Unmarshal(text, &b) == nil && b.Trial == trial {
 		return b.Paths, nil
 	}
 	node, _ := env.Node()
-	b = baseline{Trial: trial, Paths: survey(ctx, env, reach.Paths(node.Replica))}
+	b = workingPaths{Trial: trial, Paths: survey(ctx, env, reach.Paths(node.Replica))}
 	if ctx.Err() != nil {
 		return nil, ctx.Err()
 	}
@@ -74,7 +75,15 @@ func awaitPaths(ctx context.Context, env *Env, paths []reach.Path, limit time.Du
 	defer cancel()
 	for {
 		working := survey(ctx, env, paths)
-		paths = slices.DeleteFunc(paths, func(p reach.Path) bool { return slices.Contains(working, p) || isUnused(ctx, env, p) })
+		paths = baseline.Lasting(paths, func(p reach.Path) baseline.State {
+			switch {
+			case slices.Contains(working, p):
+				return baseline.Works
+			case isUnused(ctx, env, p):
+				return baseline.Removed
+			}
+			return baseline.Fails
+		})
 		if len(paths) == 0 || !clock.Sleep(ctx, time.Second) {
 			return paths
 		}

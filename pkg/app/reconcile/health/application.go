@@ -7,6 +7,7 @@ import (
 
 	"github.com/corebox-os/corebox/pkg/app/reconcile/spec"
 	"github.com/corebox-os/corebox/pkg/app/reconcile/state"
+	"github.com/corebox-os/corebox/pkg/model/baseline"
 	"github.com/corebox-os/corebox/pkg/model/condition"
 	"github.com/corebox-os/corebox/pkg/model/errcode"
 )
@@ -55,11 +56,12 @@ func Bystanders(status state.Status, r spec.Request, trial state.TrialRecord) (n
 	if r.Purpose == spec.Trial && onlyStops(r) { // the others may need what stops, and a revert would start it again
 		return nil
 	}
+	before := baseline.Expecting(trial.Healthy...)
 	for _, s := range r.Services {
 		w := status.Wants[s.Name]
 		isExcused := s.Once || r.Partial || w.IsHeld || w.StandsBy || len(w.Stopped) > 0
 		isJudgedApart := s.Changed && r.Purpose == spec.Trial
-		if slices.Contains(trial.Healthy, s.Name) && !isExcused && !isJudgedApart {
+		if before.Expects(s.Name) && !isExcused && !isJudgedApart {
 			names = append(names, s.Name)
 		}
 	}
@@ -106,7 +108,7 @@ func Unharmed(status state.Status, trial state.TrialRecord, bystanders, failing 
 		if mayRecover {
 			f.Final = isOverdue && (f.Final || f.Kind == condition.Missing)
 		}
-		if slices.Contains(trial.Healthy, name) {
+		if baseline.Expecting(trial.Healthy...).Expects(name) {
 			f.Problem = "worked before the change, and now " + f.Problem
 		}
 		all = append(all, f)
