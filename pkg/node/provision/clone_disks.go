@@ -4,11 +4,7 @@ package provision
 
 import (
 	"context"
-	"encoding/json"
-	"fmt"
 	"slices"
-
-	"github.com/coreos/ignition/v2/config/v3_5/types"
 
 	"github.com/corebox-os/corebox/pkg/node/config"
 	"github.com/corebox-os/corebox/pkg/node/internal/disks"
@@ -20,13 +16,10 @@ import (
 func (b *boot) blankDisks(ctx context.Context, c *config.Config) (*config.Config, error) {
 	storage := c.Storage
 	if !usesDisks(c) { // the copy has the template's mounts
-		own, _, err := b.applied()
+		var err error
+		storage, err = b.appliedStorage()
 		if err != nil {
 			return nil, err
-		}
-		storage = types.Storage{}
-		if err := json.Unmarshal([]byte(own.Storage), &storage); err != nil {
-			return nil, fmt.Errorf("cannot read %s: %w", appliedFile, err)
 		}
 	}
 	b.settle()

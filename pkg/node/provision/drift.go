@@ -18,12 +18,14 @@ import (
 // This file compares a node with the configs of its groups. A group's turn with the config that the node has already is a repair.
 
 // layers returns the configs of the groups, and then the node's own.
-func (n *Node) layers() ([]plan.Layer, error) {
-	own, _, err := n.applied()
+func (n *Node) layers() ([]plan.Layer, error) { return layersIn(n.tree()) }
+
+func layersIn(files plan.System) ([]plan.Layer, error) {
+	own, _, err := lookupRecord[applied](files, appliedFile)
 	if err != nil {
 		return nil, err
 	}
-	groups, _, err := n.groups()
+	groups, _, err := lookupRecord[appliedGroups](files, groupsFile)
 	return append(groups.layers(), plan.Layer{Record: own.Record}), err
 }
 

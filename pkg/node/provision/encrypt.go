@@ -187,7 +187,7 @@ func (n *Node) syncEncryption(cluster encryption.Cluster) (encryption.Access, er
 
 func (n *Node) appliedConfig() *config.Config {
 	text, _ := n.Document() // without one, the config is empty
-	return config.Load("", text, config.Options{}, new(document.Report))
+	return loadOffline(text)
 }
 
 // finishEncryption removes the config's secrets from the ESP, once the encrypted STATE has the

@@ -65,14 +65,11 @@ func (n *Node) saveRecords() error {
 // followFallback can be repeated after a power cut.
 func (n *Node) followFallback() error {
 	file := n.path(presentEtc + recordsName)
-	text, err := os.ReadFile(file)
+	var before savedRecords
+	err := jsonfile.Read(file, &before)
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil
 	} else if err != nil {
-		return err
-	}
-	var before savedRecords
-	if err := json.Unmarshal(text, &before); err != nil {
 		return fmt.Errorf("cannot read %s: %w", file, err)
 	}
 	now, err := n.readRecords(presentEtc)

@@ -58,10 +58,7 @@ type installation struct {
 // one use, so the live node takes only its SSH keys, and only if it has to stay up.
 func (b *boot) install(ctx context.Context, rule string) error {
 	i := installation{boot: b, data: sync.OnceValues(func() (source.Data, error) { return b.find(ctx) })}
-	failure := i.write(ctx, rule)
-	if problems := b.report.Errors(); len(problems) > 0 {
-		failure = fmt.Errorf("%w: %s", failure, problems[0])
-	}
+	failure := b.withFirstProblem(i.write(ctx, rule))
 	if failure != nil {
 		_, _ = i.data() // for stayUp: a boot server withdraws the config once it has the report
 	}
@@ -84,7 +81,7 @@ func (b *boot) install(ctx context.Context, rule string) error {
 	}
 	b.logf("corebox is installed on %s; rebooting", i.disk.Path)
 	b.rebooting = true
-	return b.Run("systemctl", "--no-block", "--job-mode=replace-irreversibly", "start", "reboot.target")
+	return b.shutDown("reboot.target")
 }
 
 func (i *installation) write(ctx context.Context, text string) error {
@@ -116,9 +113,8 @@ func (i *installation) write(ctx context.Context, text string) error {
 // choose waits for the disks.
 func (i *installation) choose(ctx context.Context, rule installer.Rule) error {
 	i.settle()
-	if _, err := source.EnableIDE("/sys"); err != nil {
-		i.warn(err)
-	}
+	_, err := source.EnableIDE("/sys")
+	i.warn(err)
 	var earlier []installer.Disk
 	for start := time.Now(); ; {
 		found, err := rule.Survey()

@@ -290,7 +290,8 @@ func (b *boot) isCopy(instance string, data source.Data, last offer) bool {
 		return !same
 	}
 	// All that is left to go by is the name that the platform gives the node.
-	was, is := offeredName(last.Record, last.Files), offeredName(b.offlineRecord(b.document(data)), sideFiles(data.Hostname, nil))
+	record, _ := b.planOffline(b.document(data))
+	was, is := offeredName(last.Record, last.Files), offeredName(record, sideFiles(data.Hostname, nil))
 	return was != "" && is != "" && was != is
 }
 

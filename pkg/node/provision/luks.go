@@ -4,15 +4,14 @@ package provision
 
 import (
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"os"
-	"path/filepath"
 	"strings"
 
 	systemdunit "github.com/coreos/go-systemd/v22/unit"
 
+	"github.com/corebox-os/corebox/pkg/base/jsonfile"
 	"github.com/corebox-os/corebox/pkg/node/internal/disks"
 )
 
@@ -31,12 +30,8 @@ func (n *Node) UnlockVolumes(ctx context.Context) error {
 }
 
 func (n *Node) unlockVolumes(ctx context.Context) error {
-	text, err := os.ReadFile(n.path(volumesFile))
-	if err != nil {
-		return err
-	}
 	var volumes []disks.Encrypted
-	if err := json.Unmarshal(text, &volumes); err != nil {
+	if err := jsonfile.Read(n.path(volumesFile), &volumes); err != nil {
 		return fmt.Errorf("cannot read %s: %w", volumesFile, err)
 	}
 	if n.undoLog().Touches(volumesFile) { // the first boot starts again, and needs the disks unused
@@ -77,17 +72,11 @@ func (n *Node) stopWaitingFor(v disks.Encrypted) {
 
 // noteLocked leaves a reason for LockedVolumes, or removes it.
 func (n *Node) noteLocked(reason error) {
-	n.warn(writeReason(n.path(lockedFile), reason))
-}
-
-func writeReason(file string, reason error) error {
 	if reason == nil {
-		return os.RemoveAll(file)
+		n.warn(os.RemoveAll(n.path(lockedFile)))
+		return
 	}
-	if err := os.MkdirAll(filepath.Dir(file), 0o755); err != nil {
-		return err
-	}
-	return os.WriteFile(file, []byte(reason.Error()+"\n"), 0o644)
+	n.warn(n.writeFile(lockedFile, reason.Error()+"\n"))
 }
 
 // LockedVolumes returns, for each encrypted volume that this boot could not open, the reason.

@@ -6,13 +6,13 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
-	"io/fs"
 	"os"
 	"path"
 	"slices"
 
 	"github.com/coreos/ignition/v2/config/v3_5/types"
 
+	"github.com/corebox-os/corebox/pkg/base/jsonfile"
 	"github.com/corebox-os/corebox/pkg/node/internal/disks"
 )
 
@@ -22,16 +22,9 @@ type GeneratedKey struct{ Volume, UUID, Key string }
 // GeneratedKeys returns those of the node below root. Beside an error, it returns the keys that it could read.
 func GeneratedKeys(root string) (keys []GeneratedKey, err error) {
 	n := &Node{Root: root}
-	text, err := os.ReadFile(n.path(volumesFile))
-	if errors.Is(err, fs.ErrNotExist) {
-		return nil, nil
-	}
-	var volumes []disks.Encrypted
-	if err == nil {
-		err = json.Unmarshal(text, &volumes)
-	}
-	if err != nil {
-		return nil, fmt.Errorf("cannot read %s: %w", volumesFile, err)
+	volumes, err := jsonfile.ReadOptional[[]disks.Encrypted](n.path(volumesFile))
+	if len(volumes) == 0 {
+		return nil, err
 	}
 	storage, err := n.appliedStorage()
 	if err != nil {

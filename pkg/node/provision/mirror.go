@@ -36,7 +36,7 @@ func (b *boot) prepareState(ctx context.Context, c *config.Config, encrypt func(
 		return err
 	}
 	// STATE is given up, so nobody may log in to it any more.
-	if b.Run("systemctl", "--no-block", "--job-mode=replace-irreversibly", "start", "reboot.target") == nil {
+	if b.shutDown("reboot.target") == nil {
 		return nil
 	}
 	return b.Run("systemctl", "--force", "reboot")

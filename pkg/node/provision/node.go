@@ -111,17 +111,17 @@ func (n *Node) locked(work func() error) error {
 }
 
 func (n *Node) applied() (applied, change.Entry, error) {
-	return lookupRecord[applied](n, appliedFile)
+	return lookupRecord[applied](n.tree(), appliedFile)
 }
 
-// lookupRecord decodes a file of the node's tree. The record of an absent file is the zero value.
-func lookupRecord[T any](n *Node, name string) (record T, file change.Entry, err error) {
-	file, err = n.tree().Lookup(name)
+// lookupRecord decodes a file of the node. The record of an absent file is the zero value.
+func lookupRecord[T any](files plan.System, name string) (record T, file change.Entry, err error) {
+	file, err = files.Lookup(name)
 	if err != nil || file.Kind == change.Absent {
 		return record, file, err
 	}
 	if err := json.Unmarshal(file.Data, &record); err != nil {
-		return record, file, fmt.Errorf("cannot read %s: %w", name, err)
+		return *new(T), file, fmt.Errorf("cannot read %s: %w", name, err)
 	}
 	return record, file, nil
 }

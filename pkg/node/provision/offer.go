@@ -45,13 +45,7 @@ type offer struct {
 }
 
 // offer returns the zero value if none is stored.
-func (n *Node) offer() (offer, change.Entry, error) {
-	o, file, err := lookupRecord[offer](n, offerFile)
-	if err != nil {
-		return offer{}, file, err
-	}
-	return o, file, nil
-}
+func (n *Node) offer() (offer, change.Entry, error) { return lookupRecord[offer](n.tree(), offerFile) }
 
 // setConfig stores the user data, whose plan has that record.
 func (o *offer) setConfig(d Document, c *config.Config, record plan.Record) {

@@ -114,10 +114,15 @@ func (n *Node) networkChanges(files []network.File) (changes []change.Change, er
 func (b *boot) tellPlatform(ctx context.Context, failure error) {
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), time.Minute)
 	defer cancel()
+	b.warn(b.Host.Report(ctx, b.withFirstProblem(failure)))
+}
+
+// withFirstProblem adds the config's first error to a failure, which may be nil.
+func (b *boot) withFirstProblem(failure error) error {
 	if problems := b.report.Errors(); failure != nil && len(problems) > 0 {
-		failure = fmt.Errorf("%w: %s", failure, problems[0])
+		return fmt.Errorf("%w: %s", failure, problems[0])
 	}
-	b.warn(b.Host.Report(ctx, failure))
+	return failure
 }
 
 // document joins the source's user data and vendor data. If vendor data would get a valid config
@@ -133,12 +138,12 @@ func (b *boot) document(data source.Data) Document {
 	if config.IsNative(data.Vendor) || looksNative(data.Vendor) { // the owner's: no provider writes that
 		return both
 	}
-	problems := b.offlineErrors(both)
+	_, problems := b.planOffline(both)
 	if len(problems) == 0 {
 		return both
 	}
 	for _, smaller := range []Document{with(onlyLogins(data.Vendor)), with([]byte("#cloud-config"))} {
-		if len(b.offlineErrors(smaller)) > 0 {
+		if _, remaining := b.planOffline(smaller); len(remaining) > 0 {
 			continue
 		}
 		for _, p := range problems {
@@ -149,23 +154,18 @@ func (b *boot) document(data source.Data) Document {
 	return both
 }
 
-func (n *Node) offlineErrors(d Document) []document.Problem {
+// planOffline tells what a config would write, without its remote content.
+func (n *Node) planOffline(d Document) (plan.Record, []document.Problem) {
 	var report document.Report
-	plan.Make(config.Load(d.Name, d.Text, config.Options{}, &report), plan.Node{System: system{n.tree()}}, &report)
-	return report.Errors()
-}
-
-// offlineRecord tells what a config would write, without its remote content.
-func (n *Node) offlineRecord(d Document) plan.Record {
-	var report document.Report
-	return plan.Make(config.Load(d.Name, d.Text, config.Options{}, &report), plan.Node{System: system{n.tree()}}, &report).Record
+	p := plan.Make(config.Load(d.Name, d.Text, config.Options{}, &report), plan.Node{System: system{n.tree()}}, &report)
+	return p.Record, report.Errors()
 }
 
 // onlyLogins returns a config with the accounts and keys of another, as after a refusal.
 func onlyLogins(text []byte) []byte {
 	var kept types.Config
 	kept.Ignition.Version = types.MaxVersion.String()
-	for _, login := range admissible(config.Load("", text, config.Options{}, new(document.Report))) {
+	for _, login := range admissible(loadOffline(text)) {
 		kept.Passwd.Users = append(kept.Passwd.Users, forms(login)[0])
 	}
 	text, _ = json.Marshal(kept) // strings and numbers always marshal

@@ -37,7 +37,7 @@ func (n *Node) doubtMissingKeys() error {
 	if err != nil {
 		return err
 	}
-	files := keyFiles{&plan.Overlay{System: system{n.tree()}}}
+	files := keyFiles{n.after(nil)}
 	for _, g := range o.grants() {
 		if !files.has(g) {
 			o.Doubted = append(o.Doubted, keyOf(g.Line))

@@ -32,7 +32,7 @@ func (r *refresh) replaceBrokenVendorData() error {
 	}
 	before, now := alone(last), alone(r.data.Vendor)
 	var kept []string
-	problems := r.offlineErrors(now)
+	_, problems := r.planOffline(now)
 	if len(problems) == 0 {
 		kept = products(now)
 		known := omissions(before)

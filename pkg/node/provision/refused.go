@@ -23,7 +23,7 @@ const refusedFile = stateDir + "/refused.json"
 
 // refusedRecord returns the zero value if no config was refused.
 func (n *Node) refusedRecord() (plan.Record, change.Entry, error) {
-	return lookupRecord[plan.Record](n, refusedFile)
+	return lookupRecord[plan.Record](n.tree(), refusedFile)
 }
 
 // admitOwner installs the valid SSH keys of a config that could not be applied, with their

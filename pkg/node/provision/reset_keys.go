@@ -16,7 +16,6 @@ import (
 	"github.com/corebox-os/corebox/pkg/boot/firstboot"
 	"github.com/corebox-os/corebox/pkg/login/sshconfig/revocation"
 	"github.com/corebox-os/corebox/pkg/node/change"
-	"github.com/corebox-os/corebox/pkg/node/plan"
 	"github.com/corebox-os/corebox/pkg/node/source"
 )
 
@@ -178,7 +177,7 @@ func (b *boot) settleKeys() error {
 	if len(returned) == 0 {
 		return nil
 	}
-	files := keyFiles{&plan.Overlay{System: system{b.tree()}}}
+	files := keyFiles{b.after(nil)}
 	replaceKeys(files, returned, note.Present)
 	locksOut := func() bool { return b.accessAfter(nil).Loss(b.accessAfter(files.Changes)) != nil }
 	if locksOut() { // the administrators' accounts were made on the node

@@ -8,10 +8,10 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
-	"os"
 	"slices"
 	"time"
 
+	"github.com/corebox-os/corebox/pkg/base/jsonfile"
 	"github.com/corebox-os/corebox/pkg/disk/dm"
 	"github.com/corebox-os/corebox/pkg/node/change"
 	"github.com/corebox-os/corebox/pkg/node/config"
@@ -109,12 +109,8 @@ func (n *Node) AssembleArrays(ctx context.Context) error {
 	if n.undoLog().Touches(arraysFile) { // the first boot starts again, and needs the disks unused
 		return nil
 	}
-	text, err := os.ReadFile(n.path(arraysFile))
-	if err != nil {
-		return err
-	}
 	var arrays []disks.Array
-	if err := json.Unmarshal(text, &arrays); err != nil {
+	if err := jsonfile.Read(n.path(arraysFile), &arrays); err != nil {
 		return fmt.Errorf("cannot read %s: %w", arraysFile, err)
 	}
 	n.settle()

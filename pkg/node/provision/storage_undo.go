@@ -41,7 +41,7 @@ func (n *Node) logDiskWrites(changes []change.Change, mountPoints []string) ([]c
 
 // undoDiskWrites comes AFTER the disks are mounted. It leaves a file that somebody has changed since.
 func (n *Node) undoDiskWrites() error {
-	writes, log, err := lookupRecord[[]diskWrite](n, diskUndoFile)
+	writes, log, err := lookupRecord[[]diskWrite](n.tree(), diskUndoFile)
 	if err != nil || log.Kind == change.Absent {
 		return err
 	}

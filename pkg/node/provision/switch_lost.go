@@ -3,8 +3,6 @@
 package provision
 
 import (
-	"encoding/json"
-	"errors"
 	"os"
 	"path"
 	"path/filepath"
@@ -24,7 +22,7 @@ import (
 func (sw *unitSwitch) addLostUnits() {
 	n := sw.node
 	layers, err := n.layers()
-	next, nextErr := n.layersAfter(sw.changes)
+	next, nextErr := layersIn(n.after(sw.changes))
 	if err != nil || nextErr != nil { // the plan, or the undo, reports a damaged record
 		return
 	}
@@ -38,21 +36,6 @@ func (sw *unitSwitch) addLostUnits() {
 	if len(standIns) > 0 {
 		sw.Before, sw.mayLeaveOrphans = sw.Before.With(standIns), true
 	}
-}
-
-func (n *Node) layersAfter(changes []change.Change) ([]plan.Layer, error) {
-	files := n.after(changes)
-	ownFile, ownErr := files.Lookup(appliedFile)
-	groupFile, groupErr := files.Lookup(groupsFile)
-	if err := errors.Join(ownErr, groupErr); err != nil {
-		return nil, err
-	}
-	var own applied
-	if ownFile.Kind != change.Absent {
-		ownErr = json.Unmarshal(ownFile.Data, &own)
-	}
-	groups, groupErr := parseGroups(groupFile)
-	return append(groups.layers(), plan.Layer{Record: own.Record}), errors.Join(ownErr, groupErr)
 }
 
 // holderOf returns the service that was started with a socket, or "". systemd forgets that when it reloads without the

@@ -25,7 +25,7 @@ func (n *Node) settleLogins() error {
 	if err != nil {
 		return err
 	}
-	pending := &plan.Overlay{System: system{n.tree()}}
+	pending := n.after(nil)
 	n.lockUnlessLast(pending, withdrawnPasswords(pending, offered.Record.Accounts, own.Record.Accounts))
 	b := &boot{Node: n}
 	if err := b.commit(pending.Changes); err != nil {

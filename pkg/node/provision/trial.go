@@ -7,7 +7,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"io/fs"
 	"slices"
 	"time"
 
@@ -60,12 +59,8 @@ func (s trialState) inPlace(id string, log transaction) bool {
 	return s.ID == id && s.Active && log.Touches(groupsFile) && log.Whole()
 }
 
-func (n *Node) trialState() (s trialState, err error) {
-	err = jsonfile.Read(n.path(n.ofTrial(trialFile)), &s)
-	if errors.Is(err, fs.ErrNotExist) {
-		return s, nil
-	}
-	return s, err
+func (n *Node) trialState() (trialState, error) {
+	return jsonfile.ReadOptional[trialState](n.path(n.ofTrial(trialFile)))
 }
 
 func (n *Node) saveTrial(s trialState) error {

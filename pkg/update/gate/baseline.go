@@ -7,17 +7,13 @@
 package gate
 
 import (
-	"encoding/json"
-	"errors"
-	"fmt"
-	"io/fs"
 	"maps"
 	"os"
 	"path/filepath"
 	"strings"
 	"time"
 
-	"github.com/corebox-os/corebox/pkg/base/atomicfile"
+	"github.com/corebox-os/corebox/pkg/base/jsonfile"
 	"github.com/corebox-os/corebox/pkg/model/baseline"
 )
 
@@ -89,31 +85,15 @@ func baselineFile(dir, version string) string { return filepath.Join(dir, "trial
 
 // Save stores the baseline for the trial of a version.
 func (b Baseline) Save(dir, version string) error {
-	data, err := json.Marshal(b)
-	if err != nil {
-		return err
-	}
 	if err := os.MkdirAll(dir, 0o700); err != nil {
 		return err
 	}
-	return atomicfile.Write(baselineFile(dir, version), data, 0o600)
+	return jsonfile.Write(baselineFile(dir, version), b, 0o600)
 }
 
 // Load returns the baseline for the trial of a version, which is empty if none was recorded.
-func Load(dir, version string) (Baseline, error) { return loadFile(baselineFile(dir, version)) }
-
-func loadFile(file string) (b Baseline, err error) {
-	data, err := os.ReadFile(file)
-	if errors.Is(err, fs.ErrNotExist) {
-		return b, nil
-	}
-	if err == nil {
-		err = json.Unmarshal(data, &b)
-	}
-	if err != nil {
-		return b, fmt.Errorf("cannot read the health baseline: %w", err)
-	}
-	return b, nil
+func Load(dir, version string) (Baseline, error) {
+	return jsonfile.ReadOptional[Baseline](baselineFile(dir, version))
 }
 
 // Forget removes the baseline of a trial that is over.

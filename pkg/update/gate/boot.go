@@ -3,7 +3,6 @@ package gate
 import (
 	"cmp"
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"os"
@@ -11,6 +10,8 @@ import (
 	"strings"
 	"time"
 
+	"github.com/corebox-os/corebox/pkg/base/clock"
+	"github.com/corebox-os/corebox/pkg/base/jsonfile"
 	"github.com/corebox-os/corebox/pkg/disk/esp"
 	"github.com/corebox-os/corebox/pkg/update/bootdisk"
 	"github.com/corebox-os/corebox/pkg/update/internal/scrub"
@@ -138,9 +139,8 @@ func Fail() (reboot bool, err error) { return At("/").Fail() }
 
 // Fail is the function of that name for this Node.
 func (n Node) Fail() (reboot bool, err error) {
-	text, _ := os.ReadFile(n.path(verdictFile)) // absent if the gate did not get that far
 	var v verdict
-	if json.Unmarshal(text, &v) != nil {
+	if jsonfile.Read(n.path(verdictFile), &v) != nil { // absent if the gate did not get that far
 		v = verdict{Reason: "the health gate did not finish"}
 	}
 	return n.reject(v)
@@ -215,16 +215,13 @@ func (n Node) watchdogTimeout() time.Duration {
 	// The disk, which knows the running version, may not be ready this early.
 	files, _ := filepath.Glob(baselineFile(n.path(Dir), "*")) // the pattern is valid
 	for _, file := range files {
-		b, _ := loadFile(file) // the gate reports a damaged one
+		b, _ := jsonfile.ReadOptional[Baseline](file) // the gate reports a damaged one
 		timeout = max(timeout, n.timeout(b))
 	}
 	return timeout + maxOutageWait + max(15*time.Minute, 150*n.uptime())
 }
 
 func sleep(ctx context.Context, d time.Duration) error {
-	select {
-	case <-time.After(d):
-	case <-ctx.Done():
-	}
+	clock.Sleep(ctx, d)
 	return ctx.Err()
 }

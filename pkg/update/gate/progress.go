@@ -1,12 +1,11 @@
 package gate
 
 import (
-	"encoding/json"
 	"os"
 	"path/filepath"
 	"time"
 
-	"github.com/corebox-os/corebox/pkg/base/atomicfile"
+	"github.com/corebox-os/corebox/pkg/base/jsonfile"
 )
 
 const progressFile = "/run/corebox/trial-progress"
@@ -19,10 +18,7 @@ type Progress struct {
 
 // ReadProgress reports false unless the gate of the host below root is waiting, or has given up.
 func ReadProgress(root string) (p Progress, found bool) {
-	text, err := os.ReadFile(filepath.Join(root, progressFile))
-	if err == nil {
-		err = json.Unmarshal(text, &p)
-	}
+	err := jsonfile.Read(filepath.Join(root, progressFile), &p)
 	return p, err == nil
 }
 
@@ -42,6 +38,6 @@ func (n Node) reportProgress(t expectation, v verdict, wait patience) {
 	if v.Outage || wait.extended {
 		deadline = wait.outageDeadline
 	}
-	text, _ := json.Marshal(Progress{Reason: v.Reason, Deadline: time.Now().Add(deadline - n.uptime()).Round(time.Second)})
-	_ = atomicfile.Write(n.path(progressFile), text, 0o644)
+	p := Progress{Reason: v.Reason, Deadline: time.Now().Add(deadline - n.uptime()).Round(time.Second)}
+	_ = jsonfile.Write(n.path(progressFile), p, 0o644)
 }

@@ -3,12 +3,11 @@ package gate
 import (
 	"cmp"
 	"context"
-	"encoding/json"
-	"os"
 	"slices"
 	"strings"
 
 	"github.com/corebox-os/corebox/pkg/base/drainer"
+	"github.com/corebox-os/corebox/pkg/base/jsonfile"
 )
 
 // The files of noded's service discovery.
@@ -47,8 +46,7 @@ func (n Node) services(ctx context.Context) []service {
 		}
 	}
 	var status struct{ Services []service }
-	text, err := os.ReadFile(n.path(discoveryFile))
-	if err != nil || json.Unmarshal(text, &status) != nil {
+	if jsonfile.Read(n.path(discoveryFile), &status) != nil {
 		return nil
 	}
 	for i, v := range status.Services {
