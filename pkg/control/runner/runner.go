@@ -30,7 +30,14 @@ type Election struct {
 	Leader keyspace.Key[string]
 	// Needs, if it is set, is a key without which the controllers have no work, and nobody leads.
 	Needs       string
+	Veto        Veto
 	Controllers []Controller
+}
+
+// A Veto, if it has a Key, keeps all replicas from leading while it holds for that key's value. Each change of the key ends the term.
+type Veto struct {
+	Key   keyspace.Key[[]byte]
+	Holds func(value []byte) bool
 }
 
 // Run takes part in an election until ctx ends. While another replica leads, it only holds a watch.
@@ -42,6 +49,7 @@ func (r Runner) Run(ctx context.Context, e Election) {
 
 // campaign returns when the term has ended, or when there is a reason to look again.
 func (r Runner) campaign(ctx context.Context, e Election) error {
+	var conditions []keyspace.Condition
 	if e.Needs != "" {
 		needed, err := keyspace.Key[[]byte](e.Needs).Read(ctx, r.Store, keyspace.NamesOnly())
 		if err != nil {
@@ -50,6 +58,17 @@ func (r Runner) campaign(ctx context.Context, e Election) error {
 		if !needed.Exists() {
 			return mirror.Await(ctx, r.Store, needed.ReadAt, e.Needs)
 		}
+		conditions = append(conditions, keyspace.Key[[]byte](e.Needs).Present())
+	}
+	if e.Veto.Key != "" {
+		veto, err := e.Veto.Key.Read(ctx, r.Store)
+		if err != nil {
+			return err
+		}
+		if e.Veto.Holds(veto.Value) {
+			return mirror.Await(ctx, r.Store, veto.ReadAt, string(e.Veto.Key))
+		}
+		conditions = append(conditions, e.Veto.Key.Unchanged(veto.Revision))
 	}
 	leader, err := e.Leader.Read(ctx, r.Store)
 	if err != nil {
@@ -58,10 +77,7 @@ func (r Runner) campaign(ctx context.Context, e Election) error {
 	if leader.Lease != 0 && leader.Value != r.Node {
 		return mirror.Await(ctx, r.Store, leader.ReadAt, string(e.Leader))
 	}
-	conditions := []keyspace.Condition{e.Leader.Unchanged(leader.Revision)}
-	if e.Needs != "" {
-		conditions = append(conditions, keyspace.Key[[]byte](e.Needs).Present())
-	}
+	conditions = append(conditions, e.Leader.Unchanged(leader.Revision))
 	return keyspace.WithLease(ctx, r.Store, r.TTL, func(lease clientv3.LeaseID) error {
 		// Writing the key again also fences this node's own earlier requests that are still under way.
 		term, err := keyspace.CommitAt(ctx, r.Store, conditions, e.Leader.PutUnder(lease, r.Node))
@@ -91,6 +107,9 @@ func (r Runner) lead(ctx context.Context, e Election, term int64) error {
 	watched := []keyspace.Range{e.Leader.Range()}
 	if e.Needs != "" {
 		watched = append(watched, keyspace.Range{Key: e.Needs})
+	}
+	if e.Veto.Key != "" {
+		watched = append(watched, e.Veto.Key.Range())
 	}
 	return mirror.Watch(clientv3.WithRequireLeader(ctx), r.Store, watched, term, func(changes []*mvccpb.Event) bool {
 		last := changes[len(changes)-1]

@@ -22,6 +22,7 @@ import (
 	"github.com/corebox-os/corebox/pkg/cluster/keyspace"
 	"github.com/corebox-os/corebox/pkg/cluster/local"
 	"github.com/corebox-os/corebox/pkg/control/following"
+	"github.com/corebox-os/corebox/pkg/control/keys"
 	"github.com/corebox-os/corebox/pkg/control/runner"
 	"github.com/corebox-os/corebox/pkg/git/remote"
 	"github.com/corebox-os/corebox/pkg/model/layout"
@@ -60,7 +61,15 @@ func Election(r Replica) runner.Election {
 		l := newLeader(r)
 		return l.copy, l.decide
 	}
-	return runner.Election{Leader: following.Leader, Needs: layout.FollowSettings, Controllers: []runner.Controller{{Name: "gitsync", Begin: begin}}}
+	return runner.Election{
+		Leader: following.Leader, Needs: layout.FollowSettings, Veto: runner.Veto{Key: layout.Recovery, Holds: isRehearsal},
+		Controllers: []runner.Controller{{Name: "gitsync", Begin: begin}},
+	}
+}
+
+func isRehearsal(recovery []byte) bool {
+	mark, _ := keys.Rehearsal.Decode(recovery) // a damaged one is none
+	return mark.IsRehearsal
 }
 
 func (r Replica) client(store *clientv3.Client) *apps.Client {

@@ -39,7 +39,6 @@ type leader struct {
 	copy     *keyspace.Copy
 	settings gitsource.Settings
 	stored   progress
-	recovery keys.RehearsalMark
 	groups   map[string]rollout.Group // each with only the number of its latest revision
 	memory
 }
@@ -72,20 +71,19 @@ func newLeader(r Replica) *leader {
 		return rollout.Group{Revisions: []rollout.Revision{{Number: g.Latest().Number}}}
 	}
 	l.copy = l.stored.copy()
-	l.copy.Bind(following.Settings.Into(&l.settings), keys.Rehearsal.Into(&l.recovery), keys.Specs.IntoAs(&l.groups, onlyNumber))
+	l.copy.Bind(following.Settings.Into(&l.settings), keys.Specs.IntoAs(&l.groups, onlyNumber))
 	return l
 }
 
 // decide starts no process and writes nothing while the branch stays the same.
 func (l *leader) decide(m runner.Moment) runner.Steps {
-	isActive := gitsource.Record{Settings: l.settings, IsRehearsal: l.recovery.IsRehearsal}.IsActive()
-	if settingsAt := l.copy.Revision(layout.FollowSettings); settingsAt != l.settingsAt || !isActive {
+	if settingsAt := l.copy.Revision(layout.FollowSettings); settingsAt != l.settingsAt {
 		if len(m.Running) > 0 { // a revision that is stored is left to its rollout
 			return runner.Steps{Stop: slices.Collect(maps.Keys(m.Running))}
 		}
 		l.memory = memory{settingsAt: settingsAt}
 	}
-	if !isActive {
+	if l.settings.URL == "" { // they are deleted, or damaged
 		return runner.Steps{}
 	}
 	if steps := l.recordOutcomes(m.Now); len(steps.Writes) > 0 {

@@ -301,15 +301,19 @@ func TestNewSettingsAreUsedAtOnce(t *testing.T) {
 	})
 }
 
-func TestARehearsalDoesNotPoll(t *testing.T) {
+func TestNobodyLeadsInARehearsal(t *testing.T) {
 	inFleet(t, func(t *testing.T, f *fleet) {
 		f.store.Put(layout.Recovery, `{"rehearsal": true}`, 0)
 		f.start("a")
 		synctest.Sleep(time.Hour)
 		require.Zero(t, f.polls)
+		require.Nil(t, f.store.Get(layout.FollowLeader))
 		f.store.Put(layout.Recovery, `{}`, 0)
 		synctest.Wait()
 		require.Equal(t, []string{"one"}, f.revisions())
+		f.store.Put(layout.Recovery, `{"rehearsal": true}`, 0)
+		synctest.Wait()
+		require.Nil(t, f.store.Get(layout.FollowLeader))
 	})
 }
 

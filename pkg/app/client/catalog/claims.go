@@ -14,6 +14,7 @@ import (
 	"github.com/corebox-os/corebox/pkg/app/backup/savedcluster"
 	"github.com/corebox-os/corebox/pkg/app/backup/transfer"
 	"github.com/corebox-os/corebox/pkg/base/clock"
+	"github.com/corebox-os/corebox/pkg/cluster/events"
 	"github.com/corebox-os/corebox/pkg/cluster/keyspace"
 )
 
@@ -109,6 +110,10 @@ func (w Writer) EndClaim(ctx context.Context, c *Catalog, store clientv3.Lease, 
 	}
 	if present.IsDamaged || present.Value.ID != c.Claims[group].ID { // not the claim that the plan has shown
 		return ErrStale
+	}
+	key := transfer.Claims.At(group) // its deletion obeys the fence of ctx, which the revocation of a lease does not
+	if err := w.commit(events.Quiet(ctx), "give up "+present.Value.String(), []keyspace.Condition{key.Unchanged(present.Revision)}, key.Delete()); err != nil {
+		return err
 	}
 	if _, err := store.Revoke(ctx, present.Lease); err != nil && !errors.Is(err, rpctypes.ErrLeaseNotFound) {
 		return fmt.Errorf("cannot give up %s: %w", present.Value, err)
