@@ -84,7 +84,7 @@ func (p pace) nextBatch(targets []target) (next Batch, changed bool) {
 			return b, false
 		}
 	}
-	due := slices.DeleteFunc(targets, func(t target) bool { return !t.isDue })
+	due := slices.DeleteFunc(targets, func(t target) bool { return !t.isDue && !t.isChanging })
 	if len(due) == 0 {
 		return Batch{Number: b.Number}, len(b.Nodes) > 0
 	}
@@ -104,6 +104,8 @@ func (p pace) chooseBatch(due []target) Batch {
 	}
 	rank := func(t target) int {
 		switch {
+		case t.isChanging: // the strategy has changed during its turn
+			return -1
 		case t.isNeeded:
 			return 2
 		case t.hasProblem && next.IsCanary:
