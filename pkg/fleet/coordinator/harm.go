@@ -101,7 +101,10 @@ func (c *coordinator) harm(state rollout.State, now time.Time) map[string]stage.
 	for name, b := range c.Baselines {
 		ailments := c.ailmentsSince(b, name, c.Rollouts[name].Target)
 		for _, f := range c.problemsSince(b, name) {
-			age := c.ailing.Of(ailmentID{name, f.Node, f.Topic()})
+			var age time.Duration
+			if isRebooting := f.Kind == finding.Down && c.source.Permits[f.Node].IsGranted(); !isRebooting {
+				age = c.ailing.Of(ailmentID{name, f.Node, f.Topic()})
+			}
 			ailments = append(ailments, stage.Ailment{Node: f.Node, Problem: f.Topic() + ": " + f.Error(), IsDown: f.Kind == finding.Down, Age: age})
 		}
 		if len(ailments) == 0 {

@@ -45,6 +45,7 @@ type shape struct {
 	manual         []int            // the nodes that start a release only when an operator reboots them
 	canaries       int
 	batch          string
+	countsBytes    bool
 }
 
 // A content is what a revision or a release does to a node.
@@ -119,7 +120,7 @@ func simulate(t *testing.T, s shape, story func(*fleet)) {
 				t.Errorf("%s\n\n%+v\n%s", strings.Join(f.violations, "\n"), s, strings.Join(f.trace, "\n"))
 			}
 		}()
-		f.store.OnCommit = f.checkWrite
+		f.store.OnCommit, f.store.CountsBytes = f.checkWrite, s.countsBytes
 		f.found()
 		story(f)
 	})
