@@ -19,9 +19,9 @@ import (
 )
 
 func TestTheCauseOfAStoredTrialReachesTheRollout(t *testing.T) {
-	for _, stored := range []string{
-		`{"id": "1", "failure": "it is broken", "cause": {"code": "crashed", "service": "db"}}`,
-		`{"id": "1", "failure": "service db has exited with code 1"}`, // by the previous release
+	for stored, cause := range map[string]errcode.Cause{
+		`{"id": "1", "failure": "it is broken", "cause": {"code": "crashed", "service": "db"}}`: {Code: errcode.Crashed, Service: "db"},
+		`{"id": "1", "failure": "service db has exited with code 1"}`:                           {Code: errcode.Other}, // by 0.9.0
 	} {
 		node := &provision.Node{Root: t.TempDir(), Log: io.Discard}
 		file := filepath.Join(node.Root, "var/lib/corebox/config/trial.json")
@@ -34,6 +34,6 @@ func TestTheCauseOfAStoredTrialReachesTheRollout(t *testing.T) {
 		require.NoError(t, json.Unmarshal(output.Bytes(), &reply))
 		progress := rollout.Progress{Turn: &rollout.Turn{Moves: map[string]rollout.Move{"shop": {Revision: 1}}}}
 		failure := progress.End("n1", nil, reply.Failure, reply.Cause).Failures["shop"]
-		require.Equal(t, errcode.Cause{Code: errcode.Crashed, Service: "db"}, errcode.CauseOf(failure.Err()), reply.Failure)
+		require.Equal(t, cause, errcode.CauseOf(failure.Err()), reply.Failure)
 	}
 }
