@@ -157,7 +157,7 @@ func changeOf(e *mvccpb.Event) string {
 	case strings.HasPrefix(key, layout.UpgradeCourses):
 		old, _ := upgrades.Courses.At("").Decode(before)
 		c, _ := upgrades.Courses.At("").Decode(e.Kv.Value)
-		if c.Phase != old.Phase && c.Phase != rollout.Rolling && c.Phase != rollout.Reverting {
+		if c.Phase != old.Phase && slices.Contains([]rollout.Phase{rollout.Done, rollout.Paused, rollout.Reverted}, c.Phase) {
 			return fmt.Sprintf("the upgrade is %s (%s)", c.Phase, c.Failure)
 		}
 	}

@@ -117,7 +117,7 @@ func (n *node) step(ctx context.Context, d time.Duration, change func()) (isDone
 	})
 }
 
-func (n *node) drain(by drainer.Reason, isOn bool) {
+func (n *node) drain(by drainer.Holder, isOn bool) {
 	n.drains = slices.DeleteFunc(slices.Clone(n.drains), func(other string) bool { return other == string(by) })
 	if isOn {
 		n.drains = slices.Sorted(slices.Values(append(n.drains, string(by))))
@@ -152,7 +152,7 @@ func (n *node) start() {
 	}
 	b.ctx, b.end = context.WithCancel(n.f.ctx)
 	n.boot, n.boots = b, n.boots+1
-	store := n.dial("", layout.Member)
+	store := n.dial("", layout.Node)
 	b.asker = &asker.Asker{
 		Store: store, Node: n.Name,
 		Publish: func(r permit.Request) { n.step(b.ctx, 0, func() { b.request = r }) },

@@ -3,6 +3,7 @@
 package simulation
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"time"
@@ -29,6 +30,7 @@ type installed struct {
 type service struct {
 	content
 	isStarting, hasFailed bool
+	startsAt              time.Time
 }
 
 type trial struct {
@@ -76,6 +78,7 @@ func (n *node) run(group string, c content) time.Duration {
 	if group == shop {
 		takes += max(0, time.Until(n.migratingUntil))
 	}
+	s.startsAt = time.Now().Add(takes)
 	ctx := n.ctx
 	n.f.tasks.Go(func() {
 		n.step(ctx, takes, func() { s.isStarting, s.hasFailed = false, c.isBroken })
@@ -158,7 +161,6 @@ func (n *node) confirm(scope string) follower.Reply {
 }
 
 func (n *node) revert(ctx context.Context, r follower.Request) (reply follower.Reply) {
-	takes := time.Duration(0)
 	n.step(ctx, 0, func() {
 		t := n.trials[r.Project]
 		if t == nil {
@@ -170,14 +172,20 @@ func (n *node) revert(ctx context.Context, r follower.Request) (reply follower.R
 			n.note("reverts " + group)
 			delete(n.services, group)
 			if before, had := n.held[group]; had {
-				takes = max(takes, n.run(group, before.content))
+				n.run(group, before.content)
 			}
 		}
 	})
 	if !r.Resume {
 		return reply
 	}
-	n.step(ctx, min(takes, r.Trial.Timeout)+time.Millisecond, func() {
+	takes := time.Duration(0)
+	n.step(ctx, 0, func() {
+		if s := n.services[cmp.Or(r.Project, base)]; s != nil {
+			takes = time.Until(s.startsAt)
+		}
+	})
+	n.step(ctx, max(0, min(takes, r.Trial.Timeout))+time.Millisecond, func() {
 		if r.Project == "" {
 			n.drain(drainer.Rollout, false)
 		}

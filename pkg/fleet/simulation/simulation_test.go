@@ -6,6 +6,7 @@ import (
 	"flag"
 	"fmt"
 	"math/rand/v2"
+	"runtime/debug"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -114,6 +115,8 @@ func (s story) tell(f *fleet) {
 
 func TestEverythingAtOnce(t *testing.T) {
 	first := need.Seed(t)
+	before := debug.SetGCPercent(1000) // the heap is tiny
+	t.Cleanup(func() { debug.SetGCPercent(before) })
 	for seed := first; seed < first+*seeds; seed++ {
 		t.Run(fmt.Sprint("seed ", seed), func(t *testing.T) {
 			t.Parallel()

@@ -28,6 +28,7 @@ const (
 	platform     = "x86-64/default"
 	downloadTime = 5 * time.Second
 	usersTime    = 10 * time.Second // between the two requests for the permit
+	responseTime = 2 * time.Second  // so the driver acts on old facts, and the test needs fewer of its passes
 	gateTime     = 8 * time.Second
 )
 
@@ -71,6 +72,7 @@ func (u updaters) Observe(ctx context.Context, target registry.Node) (facts driv
 		facts.Status.Rejected = maps.Clone(n.status.Rejected)
 		return nil
 	})
+	clock.Sleep(ctx, responseTime)
 	return facts, err
 }
 
