@@ -1,6 +1,7 @@
 package appctl
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"io"
@@ -35,9 +36,7 @@ func parsePorts(operand string) (local, remote uint16, err error) {
 	if !hasBoth {
 		second = first
 	}
-	if first == "" {
-		first = "0"
-	}
+	first = cmp.Or(first, "0")
 	from, badLocal := strconv.ParseUint(first, 10, 16)
 	to, badRemote := strconv.ParseUint(second, 10, 16)
 	if badLocal != nil || badRemote != nil || to == 0 {

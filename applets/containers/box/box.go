@@ -151,16 +151,14 @@ func exit(c *cli.Call, err error) error {
 	if err == nil || errdefs.IsCanceled(err) {
 		return err
 	}
-	var plugin *exec.ExitError
-	if errors.As(err, &plugin) {
+	if plugin, ok := errors.AsType[*exec.ExitError](err); ok {
 		return cli.Exit(plugin.ExitCode())
 	}
 	if text := err.Error(); text != "" {
 		c.Out.Flush()
 		fmt.Fprintln(c.Err, text)
 	}
-	var status docker.StatusError
-	if errors.As(err, &status) && status.StatusCode != 0 {
+	if status, ok := errors.AsType[docker.StatusError](err); ok && status.StatusCode != 0 {
 		return cli.Exit(status.StatusCode)
 	}
 	return cli.Exit(cli.ExitFailure)

@@ -3,6 +3,7 @@
 package boxgenerator
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"io/fs"
@@ -40,10 +41,7 @@ func Main(c *cli.Call) error {
 			c.Warn(err)
 		}
 	}
-	dirs := os.Getenv("QUADLET_UNIT_DIRS")
-	if dirs == "" {
-		dirs = quadlet.SearchPath
-	}
+	dirs := cmp.Or(os.Getenv("QUADLET_UNIT_DIRS"), quadlet.SearchPath)
 	files, warnings, err := quadlet.Read(hostTree{}, filepath.SplitList(dirs))
 	if err != nil {
 		c.Warn(err)

@@ -3,6 +3,7 @@
 package runc
 
 import (
+	"cmp"
 	"errors"
 	"os"
 	"path/filepath"
@@ -94,8 +95,7 @@ func Main(c *cli.Call) error {
 			},
 		}, append(controls(c), checkpoints()...)...),
 	})
-	var code ended
-	if errors.As(err, &code) {
+	if code, ok := errors.AsType[ended](err); ok {
 		return cli.Exit(int(code))
 	}
 	if err != nil && logging {
@@ -165,10 +165,7 @@ func kill(ctx *ucli.Context) error {
 	if ctx.NArg() < 1 || ctx.NArg() > 2 {
 		return cli.Usagef("expected a container ID and an optional signal")
 	}
-	name := ctx.Args().Get(1)
-	if name == "" {
-		name = "TERM"
-	}
+	name := cmp.Or(ctx.Args().Get(1), "TERM")
 	signal, err := signame.Parse(name)
 	if err != nil {
 		return cli.Usagef("%w", err)

@@ -7,6 +7,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/corebox-os/corebox/pkg/base/cli"
+	"github.com/corebox-os/corebox/pkg/base/slicesx"
 	"github.com/corebox-os/corebox/pkg/disk/blkid"
 	"github.com/corebox-os/corebox/pkg/disk/block"
 	"github.com/corebox-os/corebox/pkg/disk/mount"
@@ -84,11 +85,7 @@ func columns() []column {
 }
 
 func names() []string {
-	var names []string
-	for _, c := range columns() {
-		names = append(names, c.name)
-	}
-	return names
+	return slicesx.Map(columns(), func(c column) string { return c.name })
 }
 
 func choose(wanted []string) ([]column, error) {

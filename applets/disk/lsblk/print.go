@@ -6,6 +6,8 @@ import (
 	"os"
 	"strings"
 	"unicode/utf8"
+
+	"github.com/corebox-os/corebox/pkg/base/slicesx"
 )
 
 // branches draws the place of a row in the tree, with lines where the locale has them.
@@ -38,10 +40,7 @@ func (r row) branches() string {
 func printTable(w io.Writer, v *viewer, columns []column, rows []row, tree, header bool) {
 	lines := [][]string{}
 	if header {
-		var names []string
-		for _, c := range columns {
-			names = append(names, c.name)
-		}
+		names := slicesx.Map(columns, func(c column) string { return c.name })
 		lines = append(lines, names)
 	}
 	for _, r := range flatten(rows) {

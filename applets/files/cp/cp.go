@@ -2,6 +2,7 @@
 package cp
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"os"
@@ -127,9 +128,7 @@ func Main(c *cli.Call) error {
 func newer(a, b unix.Timespec) bool { return a.Sec > b.Sec || a.Sec == b.Sec && a.Nsec > b.Nsec }
 
 func keep(k *filecopy.Keep, list string) error {
-	if list == "" {
-		list = "mode,ownership,timestamps"
-	}
+	list = cmp.Or(list, "mode,ownership,timestamps")
 	for name := range strings.SplitSeq(list, ",") {
 		switch name {
 		case "mode":

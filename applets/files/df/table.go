@@ -1,6 +1,7 @@
 package df
 
 import (
+	"cmp"
 	"io"
 	"slices"
 	"strconv"
@@ -42,10 +43,7 @@ func columns() map[string]column {
 		"avail":  {"", 5, false, space(func(s system) uint64 { return s.Bavail })},
 		"pcent":  {"", 4, false, func(_ table, s system) string { return percent(s.Blocks-s.Bfree, s.Bavail) }},
 		"file": {"File", 4, true, func(_ table, s system) string {
-			if s.file == "" {
-				return "-"
-			}
-			return s.file
+			return cmp.Or(s.file, "-")
 		}},
 		"target": {"Mounted on", 0, true, func(_ table, s system) string { return s.Path }},
 	}

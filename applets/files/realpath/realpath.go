@@ -2,6 +2,7 @@
 package realpath
 
 import (
+	"cmp"
 	"os"
 	"path/filepath"
 	"strings"
@@ -48,9 +49,7 @@ func Main(c *cli.Call) error {
 			}
 		}
 	}
-	if to == "" {
-		to = base
-	}
+	to = cmp.Or(to, base)
 	for _, path := range paths {
 		found, err := resolve(path)
 		if err != nil {

@@ -3,6 +3,7 @@ package xargs
 
 import (
 	"bufio"
+	"cmp"
 	"errors"
 	"io"
 	"os"
@@ -146,9 +147,7 @@ func atLeastOne(count *int) func(string) error {
 		if err != nil {
 			return errors.New("expected a number")
 		}
-		if n == 0 {
-			n = -1
-		}
+		n = cmp.Or(n, -1)
 		*count = n
 		return nil
 	}

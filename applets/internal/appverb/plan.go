@@ -11,6 +11,7 @@ import (
 	"github.com/corebox-os/corebox/pkg/app/client/apps"
 	"github.com/corebox-os/corebox/pkg/app/client/plan"
 	"github.com/corebox-os/corebox/pkg/base/series"
+	"github.com/corebox-os/corebox/pkg/base/slicesx"
 	"github.com/corebox-os/corebox/pkg/node/change"
 )
 
@@ -57,10 +58,7 @@ func (c *Command) printServices(ctx *ucli.Context, planned *apps.Change) error {
 // PrintPlanAsJSON takes the plan of a dry run.
 func (c *Command) PrintPlanAsJSON(planned *apps.Change) error {
 	p := planned.Config
-	var risks []string
-	for _, risk := range planned.Risks {
-		risks = append(risks, risk.Text(c.Words, planned.Application))
-	}
+	risks := slicesx.Map(planned.Risks, func(risk plan.Risk) string { return risk.Text(c.Words, planned.Application) })
 	return json.NewEncoder(c.Out).Encode(struct {
 		Nodes    map[string][]string `json:"nodes"`
 		Changes  []map[string]string `json:"changes"`

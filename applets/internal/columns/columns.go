@@ -8,6 +8,8 @@ import (
 	"slices"
 	"strings"
 	"unicode/utf8"
+
+	"github.com/corebox-os/corebox/pkg/base/slicesx"
 )
 
 // A Column has a heading and an alignment.
@@ -24,10 +26,7 @@ type Options struct {
 
 // Print writes rows that have a cell for each of the columns. Without rows it writes nothing.
 func (o Options) Print(w io.Writer, columns []Column, rows [][]string) error {
-	var headings []string
-	for _, c := range columns {
-		headings = append(headings, c.Name)
-	}
+	headings := slicesx.Map(columns, func(c Column) string { return c.Name })
 	if !o.NoHeadings && len(rows) > 0 {
 		rows = append([][]string{headings}, rows...)
 	}

@@ -12,11 +12,11 @@ import (
 
 	"github.com/corebox-os/corebox/pkg/app/client/nodeapi"
 	"github.com/corebox-os/corebox/pkg/base/cli"
+	"github.com/corebox-os/corebox/pkg/base/slicesx"
 	"github.com/corebox-os/corebox/pkg/cluster/keyspace"
 	"github.com/corebox-os/corebox/pkg/cluster/registry"
 	"github.com/corebox-os/corebox/pkg/control/rollout"
 	"github.com/corebox-os/corebox/pkg/model/errcode"
-	"github.com/corebox-os/corebox/pkg/model/layout"
 )
 
 // Targets returns the way to the nodes, and those that the options choose. It needs no quorum.
@@ -56,11 +56,7 @@ func ChooseNodes(entries []registry.Entry, selector rollout.Selector, names []st
 }
 
 func nodesOf(entries []registry.Entry) []registry.Node {
-	var nodes []registry.Node
-	for _, e := range entries {
-		nodes = append(nodes, e.Node)
-	}
-	return nodes
+	return slicesx.Map(entries, func(e registry.Entry) registry.Node { return e.Node })
 }
 
 func chooseEntries(entries []registry.Entry, selector rollout.Selector, names []string) ([]registry.Entry, error) {

@@ -12,6 +12,7 @@ import (
 	ucli "github.com/urfave/cli/v2"
 
 	"github.com/corebox-os/corebox/pkg/base/cli"
+	"github.com/corebox-os/corebox/pkg/base/slicesx"
 )
 
 // WantOperands checks their number.
@@ -133,8 +134,5 @@ func RefuseOperands(commands []*ucli.Command) {
 
 // AppletNames returns the names against which configs are checked.
 func AppletNames(applets cli.Table) (names []string) {
-	for _, a := range applets {
-		names = append(names, a.Name)
-	}
-	return names
+	return slicesx.Map(applets, func(a cli.Applet) string { return a.Name })
 }

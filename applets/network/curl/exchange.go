@@ -2,6 +2,7 @@ package curl
 
 import (
 	"bufio"
+	"cmp"
 	"compress/flate"
 	"compress/gzip"
 	"context"
@@ -116,9 +117,7 @@ func (x *exchange) next() *url.URL {
 // becomes a GET, unless -X insists.
 func (x *exchange) follow(q *question, next *url.URL) {
 	q.url, q.host = next, ""
-	if next.Path == "" {
-		next.Path = "/"
-	}
+	next.Path = cmp.Or(next.Path, "/")
 	code := x.status()
 	if (code == 301 || code == 302) && q.method == "POST" || code == 303 && q.method != "HEAD" {
 		if x.tool.method == "" {

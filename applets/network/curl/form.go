@@ -2,6 +2,7 @@ package curl
 
 import (
 	"bytes"
+	"cmp"
 	"fmt"
 	"io"
 	"mime"
@@ -39,9 +40,7 @@ func (t *tool) multipart() (body []byte, contentType string, err error) {
 				if kind == "" {
 					kind = mime.TypeByExtension(filepath.Ext(fileName))
 				}
-				if kind == "" {
-					kind = "application/octet-stream"
-				}
+				kind = cmp.Or(kind, "application/octet-stream")
 			}
 		}
 		if fileName != "" {

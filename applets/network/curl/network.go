@@ -1,6 +1,7 @@
 package curl
 
 import (
+	"cmp"
 	"context"
 	"crypto/tls"
 	"crypto/x509"
@@ -112,10 +113,7 @@ func (t *tool) tlsConfig() (*tls.Config, error) {
 	if t.tls13 {
 		config.MinVersion = tls.VersionTLS13
 	}
-	authorities := t.cacert
-	if authorities == "" {
-		authorities = os.Getenv("CURL_CA_BUNDLE")
-	}
+	authorities := cmp.Or(t.cacert, os.Getenv("CURL_CA_BUNDLE"))
 	if authorities != "" {
 		text, err := os.ReadFile(authorities)
 		config.RootCAs = x509.NewCertPool()
@@ -124,10 +122,7 @@ func (t *tool) tlsConfig() (*tls.Config, error) {
 		}
 	}
 	if t.cert != "" {
-		key := t.key
-		if key == "" {
-			key = t.cert
-		}
+		key := cmp.Or(t.key, t.cert)
 		pair, err := tls.LoadX509KeyPair(t.cert, key)
 		if err != nil {
 			return nil, failf(58, "could not load PEM client certificate from %s: %v", t.cert, err)

@@ -2,6 +2,7 @@ package curl
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"io"
 	"net/http"
@@ -89,9 +90,7 @@ func parseURL(text, protocols string) (*url.URL, error) {
 	if (target.Scheme != "http" && target.Scheme != "https") || !slices.Contains(allowed, target.Scheme) {
 		return nil, failf(1, "Protocol %q not supported or disabled", target.Scheme)
 	}
-	if target.Path == "" {
-		target.Path = "/"
-	}
+	target.Path = cmp.Or(target.Path, "/")
 	target.Fragment = ""
 	return target, nil
 }

@@ -9,6 +9,7 @@ import (
 
 	"github.com/corebox-os/corebox/pkg/base/cli"
 	"github.com/corebox-os/corebox/pkg/base/netx"
+	"github.com/corebox-os/corebox/pkg/base/slicesx"
 )
 
 func (t *tool) netns(w *words) error {
@@ -95,12 +96,7 @@ func namespaceID(name string) int {
 
 func namespaceWithID(id int) string {
 	names, _ := netx.Namespaces()
-	for _, name := range names {
-		if id >= 0 && namespaceID(name) == id {
-			return name
-		}
-	}
-	return ""
+	return slicesx.First(names, func(name string) bool { return id >= 0 && namespaceID(name) == id })
 }
 
 // namespaceFD leaves the file open: the request that names it is the last thing ip does.

@@ -10,6 +10,7 @@ import (
 
 	"github.com/corebox-os/corebox/pkg/base/cli"
 	"github.com/corebox-os/corebox/pkg/base/netx"
+	"github.com/corebox-os/corebox/pkg/base/slicesx"
 )
 
 // words are the arguments that are not read yet.
@@ -107,10 +108,7 @@ func (t *tool) run(w *words, object string, commands []command) error {
 			return c.run(t, w)
 		}
 	}
-	var names []string
-	for _, c := range commands {
-		names = append(names, c.name)
-	}
+	names := slicesx.Map(commands, func(c command) string { return c.name })
 	return cli.Usagef("unknown command %q for ip %s: use %s", word, object, strings.Join(names, ", "))
 }
 

@@ -2,6 +2,7 @@ package ss
 
 import (
 	"bufio"
+	"cmp"
 	"fmt"
 	"io"
 	"math/bits"
@@ -10,6 +11,7 @@ import (
 
 	"github.com/corebox-os/corebox/pkg/base/cli"
 	"github.com/corebox-os/corebox/pkg/base/netx"
+	"github.com/corebox-os/corebox/pkg/base/slicesx"
 )
 
 // A column of ss: what parts it from the one before, and on which side its text stands.
@@ -32,10 +34,7 @@ func (q *query) print(sockets []netx.Socket) error {
 	// A column in which everything would be the same is left out.
 	oneKind := !q.unix && q.tcp != q.udp
 	oneState := bits.OnesCount32(q.wantedStates()) == 1
-	var rows [][]string
-	for _, s := range sockets {
-		rows = append(rows, q.row(s))
-	}
+	rows := slicesx.Map(sockets, q.row)
 	first := true
 	for i := range columns {
 		c := &columns[i]
@@ -90,10 +89,7 @@ func (q *query) line(columns []column, cells []string) {
 func (q *query) row(s netx.Socket) []string {
 	row := []string{s.Type, netx.SocketStates().Of(s.State), fmt.Sprintf("%-6d", s.Received), fmt.Sprintf("%-6d", s.Unsent)}
 	if strings.HasPrefix(s.Type, "u_") {
-		path := s.Path
-		if path == "" {
-			path = "*"
-		}
+		path := cmp.Or(s.Path, "*")
 		row = append(row, path, fmt.Sprintf(noPort+"%d", s.Inode), "*", fmt.Sprintf(noPort+"%d", s.PeerNode))
 	} else {
 		host, port := q.address(s, true)
@@ -104,10 +100,7 @@ func (q *query) row(s netx.Socket) []string {
 }
 
 func (q *query) process(s netx.Socket) string {
-	var users []string
-	for _, h := range q.holders[s.Inode] {
-		users = append(users, fmt.Sprintf("(%q,pid=%d,fd=%d)", h.Name, h.PID, h.FD))
-	}
+	users := slicesx.Map(q.holders[s.Inode], func(h netx.Holder) string { return fmt.Sprintf("(%q,pid=%d,fd=%d)", h.Name, h.PID, h.FD) })
 	if len(users) == 0 {
 		return ""
 	}

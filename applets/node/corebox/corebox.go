@@ -9,6 +9,7 @@ import (
 	"strings"
 
 	"github.com/corebox-os/corebox/pkg/base/cli"
+	"github.com/corebox-os/corebox/pkg/base/slicesx"
 )
 
 // Main lists the applets of table or installs a symlink for each.
@@ -49,10 +50,9 @@ func Main(c *cli.Call, table cli.Table) error {
 // printJSON does without encoding/json, which the initramfs does not link. The texts are printable
 // ASCII, which Go quotes as JSON does.
 func printJSON(c *cli.Call, table cli.Table) error {
-	var objects []string
-	for _, a := range table {
-		objects = append(objects, fmt.Sprintf(`{"name":%q,"group":%q,"summary":%q}`, a.Name, a.Group, a.Summary))
-	}
+	objects := slicesx.Map(table, func(a cli.Applet) string {
+		return fmt.Sprintf(`{"name":%q,"group":%q,"summary":%q}`, a.Name, a.Group, a.Summary)
+	})
 	_, err := fmt.Fprintf(c.Out, "[%s]\n", strings.Join(objects, ","))
 	return err
 }
@@ -60,9 +60,7 @@ func printJSON(c *cli.Call, table cli.Table) error {
 func printTable(c *cli.Call, table cli.Table) error {
 	var groups []string
 	for _, a := range table {
-		if !slices.Contains(groups, a.Group) {
-			groups = append(groups, a.Group)
-		}
+		groups = slicesx.AppendNew(groups, a.Group)
 	}
 	slices.Sort(groups)
 	for _, group := range groups {

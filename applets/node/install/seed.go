@@ -4,6 +4,7 @@ import (
 	"fmt"
 
 	"github.com/corebox-os/corebox/pkg/base/cli"
+	"github.com/corebox-os/corebox/pkg/base/slicesx"
 	"github.com/corebox-os/corebox/pkg/node/installer"
 	"github.com/corebox-os/corebox/pkg/node/provision"
 )
@@ -50,10 +51,7 @@ func (s *seed) read(c *cli.Call, applets cli.Table) error {
 	if err != nil {
 		return cli.Cannot("read", s.file, err)
 	}
-	var names []string
-	for _, a := range applets {
-		names = append(names, a.Name)
-	}
+	names := slicesx.Map(applets, func(a cli.Applet) string { return a.Name })
 	s.config, err = d.Bundle(names, c.Err)
 	return err
 }

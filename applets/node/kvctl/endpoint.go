@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"strings"
 	"sync"
 	"time"
@@ -137,10 +138,8 @@ func health(ctx context.Context, r *request) error {
 	if err := r.out.Health(all, r.tool.Err); err != nil {
 		return err
 	}
-	for _, h := range all {
-		if h.Error != "" {
-			return errors.New("unhealthy cluster")
-		}
+	if slices.ContainsFunc(all, func(h printer.Health) bool { return h.Error != "" }) {
+		return errors.New("unhealthy cluster")
 	}
 	return nil
 }

@@ -100,8 +100,7 @@ func lockedCommand(mutex *concurrency.Mutex, program []string) *exec.Cmd {
 }
 
 func exitStatus(err error) error {
-	var ended *exec.ExitError
-	if errors.As(err, &ended) {
+	if ended, ok := errors.AsType[*exec.ExitError](err); ok {
 		return &exitcode.Error{Code: cli.ExitCode(ended.ProcessState), Err: err}
 	}
 	return err

@@ -3,6 +3,7 @@
 package kvctl
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -189,9 +190,7 @@ func newMember(flags *ucli.Context) (m server.Config, err error) {
 		Dir: flags.String("data-dir"), Name: flags.String("name"), Token: flags.String("initial-cluster-token"),
 		PeerURLs: strings.Split(flags.String("initial-advertise-peer-urls"), ","), InitialCluster: map[string][]string{},
 	}
-	if m.Dir == "" {
-		m.Dir = m.Name + ".etcd"
-	}
+	m.Dir = cmp.Or(m.Dir, m.Name+".etcd")
 	if flags.String("initial-cluster") == "" {
 		m.InitialCluster[m.Name] = m.PeerURLs
 		return m, nil

@@ -3,6 +3,7 @@
 package nodectl
 
 import (
+	"cmp"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -16,6 +17,7 @@ import (
 	"github.com/corebox-os/corebox/applets/internal/ctl"
 	"github.com/corebox-os/corebox/pkg/base/cli"
 	"github.com/corebox-os/corebox/pkg/base/series"
+	"github.com/corebox-os/corebox/pkg/base/slicesx"
 	"github.com/corebox-os/corebox/pkg/cluster/local"
 	"github.com/corebox-os/corebox/pkg/node/provision"
 )
@@ -114,10 +116,7 @@ func showFirewall(c *cli.Call, ctx *ucli.Context, host provision.Firewall) error
 	}
 	rows := [][]string{{"PACKETS", "BYTES", "ORIGIN", "RULE"}}
 	for _, r := range s.Rules {
-		origin := strings.TrimPrefix(r.Origin, "/etc/corebox/")
-		if origin == "" {
-			origin = "built in"
-		}
+		origin := cmp.Or(strings.TrimPrefix(r.Origin, "/etc/corebox/"), "built in")
 		rows = append(rows, []string{strconv.FormatUint(r.Packets, 10), strconv.FormatUint(r.Bytes, 10), origin, r.Rule + ruleNote(r, s.ClusterPorts, s.TunnelPort)})
 	}
 	if !s.On {
@@ -136,10 +135,7 @@ func showFirewall(c *cli.Call, ctx *ucli.Context, host provision.Firewall) error
 func ruleNote(r provision.FirewallRule, clusterPorts []uint16, tunnelPort uint16) string {
 	var notes []string
 	if strings.HasPrefix(r.Rule, "allow cluster") {
-		var ports []string
-		for _, port := range clusterPorts {
-			ports = append(ports, strconv.Itoa(int(port)))
-		}
+		ports := slicesx.Map(clusterPorts, func(port uint16) string { return strconv.Itoa(int(port)) })
 		notes = append(notes, "ports: "+shortList(ports))
 		if r.Origin == "" && tunnelPort != 0 {
 			notes = append(notes, fmt.Sprintf("for the nodes' tunnel: udp %d", tunnelPort))

@@ -20,6 +20,7 @@ import (
 	"github.com/corebox-os/corebox/pkg/base/atomicfile"
 	"github.com/corebox-os/corebox/pkg/base/cli"
 	"github.com/corebox-os/corebox/pkg/base/clock"
+	"github.com/corebox-os/corebox/pkg/base/slicesx"
 	"github.com/corebox-os/corebox/pkg/boot"
 	"github.com/corebox-os/corebox/pkg/node/provision"
 )
@@ -164,11 +165,7 @@ func networkValues(dir, key string) (values []string) {
 }
 
 func dnsServersIn(dir string) (servers []string) {
-	for _, server := range networkValues(dir, "DNS") {
-		if !slices.Contains(servers, server) {
-			servers = append(servers, server)
-		}
-	}
+	servers = slicesx.AppendNew(servers, networkValues(dir, "DNS")...)
 	return servers
 }
 

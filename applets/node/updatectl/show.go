@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/corebox-os/corebox/applets/internal/columns"
+	"github.com/corebox-os/corebox/pkg/base/slicesx"
 	"github.com/corebox-os/corebox/pkg/update/agent"
 	"github.com/corebox-os/corebox/pkg/update/control"
 )
@@ -129,10 +130,9 @@ func (s *session) history() error {
 	if err != nil {
 		return err
 	}
-	var rows [][]string
-	for _, e := range events {
-		rows = append(rows, []string{e.Time.Local().Format(stamp), e.Version, string(e.Kind), e.Detail})
-	}
+	rows := slicesx.Map(events, func(e control.Event) []string {
+		return []string{e.Time.Local().Format(stamp), e.Version, string(e.Kind), e.Detail}
+	})
 	if len(rows) > 0 {
 		rows = slices.Insert(rows, 0, []string{"TIME", "VERSION", "EVENT", "DETAIL"})
 	}

@@ -12,6 +12,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/corebox-os/corebox/pkg/base/cli"
+	"github.com/corebox-os/corebox/pkg/base/slicesx"
 	"github.com/corebox-os/corebox/pkg/login/session"
 )
 
@@ -72,10 +73,7 @@ func assume(person session.Person, isLogin bool) error {
 	if isLogin {
 		return person.Assume()
 	}
-	var groups []int
-	for _, gid := range person.Groups {
-		groups = append(groups, int(gid))
-	}
+	groups := slicesx.Map(person.Groups, func(gid uint32) int { return int(gid) })
 	if err := syscall.Setgroups(groups); err != nil {
 		return err
 	}

@@ -4,6 +4,7 @@ package hostname
 import (
 	"fmt"
 	"os"
+	"slices"
 	"strings"
 
 	"golang.org/x/sys/unix"
@@ -94,10 +95,8 @@ func qualify(name, hosts string) string {
 	for line := range strings.Lines(hosts) {
 		line, _, _ = strings.Cut(line, "#")
 		f := strings.Fields(line)
-		for _, alias := range f[min(1, len(f)):] {
-			if alias == name && strings.Contains(f[1], ".") {
-				return f[1]
-			}
+		if slices.ContainsFunc(f[min(1, len(f)):], func(alias string) bool { return alias == name && strings.Contains(f[1], ".") }) {
+			return f[1]
 		}
 	}
 	return name

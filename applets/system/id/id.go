@@ -5,13 +5,13 @@ import (
 	"errors"
 	"fmt"
 	"os"
-	"slices"
 	"strconv"
 	"strings"
 
 	"github.com/corebox-os/corebox/pkg/base/account"
 	"github.com/corebox-os/corebox/pkg/base/cli"
 	"github.com/corebox-os/corebox/pkg/base/owner"
+	"github.com/corebox-os/corebox/pkg/base/slicesx"
 )
 
 // A person is who a process or a login acts as.
@@ -93,10 +93,7 @@ func (p person) all(names *owner.Names) string {
 	if p.egid != p.gid {
 		text += " egid=" + with(p.egid, names.Group(p.egid))
 	}
-	var groups []string
-	for _, gid := range p.groups {
-		groups = append(groups, with(gid, names.Group(gid)))
-	}
+	groups := slicesx.Map(p.groups, func(gid uint32) string { return with(gid, names.Group(gid)) })
 	return text + " groups=" + strings.Join(groups, ",")
 }
 
@@ -125,9 +122,7 @@ func self() (person, error) {
 	p.groups = []uint32{p.egid}
 	others, err := os.Getgroups()
 	for _, gid := range others {
-		if !slices.Contains(p.groups, uint32(gid)) {
-			p.groups = append(p.groups, uint32(gid))
-		}
+		p.groups = slicesx.AppendNew(p.groups, uint32(gid))
 	}
 	return p, err
 }

@@ -2,6 +2,7 @@
 package top
 
 import (
+	"cmp"
 	"fmt"
 	"os"
 	"strconv"
@@ -154,9 +155,7 @@ func kill(s *screen.Session, picture string) (string, error) {
 	if err != nil {
 		return "", err
 	}
-	if name == "" {
-		name = "TERM"
-	}
+	name = cmp.Or(name, "TERM")
 	signal, err := signame.Parse(name)
 	if err != nil {
 		return err.Error(), nil

@@ -1,6 +1,7 @@
 package getty
 
 import (
+	"cmp"
 	"net"
 	"net/netip"
 	"os"
@@ -28,9 +29,7 @@ func facts(line string) issue.Facts {
 
 // osRelease returns a value of /etc/os-release, the name of the system by default.
 func osRelease(name string) string {
-	if name == "" {
-		name = "PRETTY_NAME"
-	}
+	name = cmp.Or(name, "PRETTY_NAME")
 	text, _ := os.ReadFile("/etc/os-release")
 	for line := range strings.Lines(string(text)) {
 		if key, value, _ := strings.Cut(strings.TrimSpace(line), "="); key == name {

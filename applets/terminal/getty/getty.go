@@ -3,6 +3,7 @@
 package getty
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"io"
@@ -164,10 +165,7 @@ func (g *getty) ask(line, term string) error {
 
 // become runs login in place of getty.
 func (g *getty) become(term string, args ...string) error {
-	program := g.login
-	if program == "" {
-		program = "/proc/self/exe"
-	}
+	program := cmp.Or(g.login, "/proc/self/exe")
 	argv := append([]string{"login"}, args...)
 	return cli.Cannot("run", "login", unix.Exec(program, argv, []string{"TERM=" + term}))
 }

@@ -1,6 +1,7 @@
 package stty
 
 import (
+	"cmp"
 	"fmt"
 	"io"
 	"strings"
@@ -37,9 +38,7 @@ func (l *lines) end() {
 
 func (t terminal) newLines() *lines {
 	l := &lines{width: int(t.size().Col)}
-	if l.width == 0 {
-		l.width = 80
-	}
+	l.width = cmp.Or(l.width, 80)
 	return l
 }
 

@@ -2,6 +2,7 @@
 package vi
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"io/fs"
@@ -100,9 +101,7 @@ func keepChanges(e *editor.Editor) string {
 	if !changed {
 		return ""
 	}
-	if name == "" {
-		name = "unnamed"
-	}
+	name = cmp.Or(name, "unnamed")
 	for _, path := range []string{name + ".rescued", filepath.Join(os.TempDir(), filepath.Base(name)+".rescued")} {
 		if atomicfile.Write(path, []byte(text), 0o600) == nil {
 			return path

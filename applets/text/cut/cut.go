@@ -3,6 +3,7 @@ package cut
 
 import (
 	"bytes"
+	"cmp"
 	"io"
 	"slices"
 	"strconv"
@@ -59,9 +60,7 @@ func Main(c *cli.Call) error {
 	if utf8.RuneCountInString(opts.delimiter) > 1 {
 		return cli.Usagef("invalid delimiter %q: it must be one character", opts.delimiter)
 	}
-	if opts.delimiter == "" {
-		opts.delimiter = "\x00"
-	}
+	opts.delimiter = cmp.Or(opts.delimiter, "\x00")
 	if opts.between = between; opts.fields && between == "" {
 		opts.between = opts.delimiter
 	}

@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"github.com/corebox-os/corebox/pkg/base/cli"
+	"github.com/corebox-os/corebox/pkg/base/slicesx"
 )
 
 // operands compares what was named: two files, two folders, or a file with the one of
@@ -76,9 +77,5 @@ func (r *run) names(dir string) []string {
 	if err != nil {
 		r.fail(cli.Cannot("open", dir, err))
 	}
-	var names []string
-	for _, entry := range entries {
-		names = append(names, entry.Name())
-	}
-	return names
+	return slicesx.Map(entries, os.DirEntry.Name)
 }

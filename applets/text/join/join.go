@@ -193,10 +193,7 @@ func (r *run) print(a, b row) {
 			}
 		}
 	}
-	between := r.separator
-	if between == "" {
-		between = " "
-	}
+	between := cmp.Or(r.separator, " ")
 	for i, c := range format {
 		if c.field == 0 {
 			c = key

@@ -2,6 +2,7 @@ package jq
 
 import (
 	"bufio"
+	"cmp"
 	"fmt"
 	"io"
 	"os"
@@ -61,10 +62,7 @@ func (in *inputs) Next() (any, bool) {
 }
 
 func (in *inputs) shown() string {
-	if in.current == "" {
-		return "standard input"
-	}
-	return in.current
+	return cmp.Or(in.current, "standard input")
 }
 
 // slurp makes one value of all there is: a list, or with -R a text.

@@ -13,6 +13,7 @@ import (
 
 	"github.com/compose-spec/compose-go/v2/types"
 
+	"github.com/corebox-os/corebox/pkg/base/slicesx"
 	"github.com/corebox-os/corebox/pkg/model/project"
 )
 
@@ -124,10 +125,7 @@ func (d *draft) takeVolumes(mounts, written []types.ServiceVolumeConfig) error {
 
 // dataOfImage returns the anonymous volumes that a service gets only because its image declares them.
 func dataOfImage(c types.ServiceConfig, declared []string) (data []string) {
-	var mounted []string
-	for _, m := range c.Volumes {
-		mounted = append(mounted, path.Clean(m.Target))
-	}
+	mounted := slicesx.Map(c.Volumes, func(m types.ServiceVolumeConfig) string { return path.Clean(m.Target) })
 	for _, tmpfs := range c.Tmpfs {
 		target, _, _ := strings.Cut(tmpfs, ":")
 		mounted = append(mounted, path.Clean(target))
@@ -141,9 +139,7 @@ func dataOfImage(c types.ServiceConfig, declared []string) (data []string) {
 }
 
 func (d *draft) keepsData(where string) {
-	if !slices.Contains(d.Data, where) {
-		d.Data = append(d.Data, where)
-	}
+	d.Data = slicesx.AppendNew(d.Data, where)
 }
 
 func (d *draft) takeVolume(key string) error {
@@ -217,11 +213,7 @@ func (r *reader) shareData(services []project.Service) {
 			if at < 0 || mode == "ro" || services[at].PerNode {
 				continue
 			}
-			for _, data := range services[at].Data {
-				if !slices.Contains(services[i].Data, data) {
-					services[i].Data = append(services[i].Data, data)
-				}
-			}
+			services[i].Data = slicesx.AppendNew(services[i].Data, services[at].Data...)
 		}
 	}
 }

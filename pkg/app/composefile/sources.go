@@ -18,6 +18,7 @@ import (
 	"go.yaml.in/yaml/v3"
 
 	"github.com/corebox-os/corebox/pkg/base/cli"
+	"github.com/corebox-os/corebox/pkg/base/slicesx"
 )
 
 // This file reads a project's YAML BEFORE Compose does, which has no limits, and forgets how and where a value was written.
@@ -79,10 +80,7 @@ type reference struct {
 }
 
 func (all *sources) entries() (entries []entry) {
-	for _, s := range all.files {
-		entries = append(entries, s.entries...)
-	}
-	return entries
+	return slicesx.FlatMap(all.files, func(s *source) []entry { return s.entries })
 }
 
 func (all *sources) parse(name string, as role) (*source, error) {

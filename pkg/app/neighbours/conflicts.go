@@ -8,6 +8,7 @@ import (
 
 	"github.com/dustin/go-humanize/english"
 
+	"github.com/corebox-os/corebox/pkg/base/slicesx"
 	"github.com/corebox-os/corebox/pkg/model/project"
 )
 
@@ -31,10 +32,7 @@ func (c Conflict) LosesData() bool {
 
 // Text returns the conflict as a sentence.
 func (c Conflict) Text() string {
-	var servers []string
-	for _, m := range c.Servers {
-		servers = append(servers, m.String())
-	}
+	servers := slicesx.Map(c.Servers, project.Member.String)
 	slices.Sort(servers)
 	text := fmt.Sprintf("for %s, the name %s leads to %s on the network %s", c.Client, c.Name, english.WordSeries(servers, "and"), c.Network)
 	switch {

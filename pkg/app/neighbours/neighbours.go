@@ -8,6 +8,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/corebox-os/corebox/pkg/base/slicesx"
 	"github.com/corebox-os/corebox/pkg/model/project"
 )
 
@@ -77,12 +78,7 @@ func (n Node) reach(network string) (rank int) {
 }
 
 func (n Node) where(selects func(project.Member) bool) (some Node) {
-	for _, m := range n {
-		if selects(m) {
-			some = append(some, m)
-		}
-	}
-	return some
+	return slicesx.Filter(n, selects)
 }
 
 // peersOf returns the other members that share a network with a client, whether they run or not.
@@ -113,12 +109,7 @@ func sharedNetwork(m project.Member, endpoints []project.Endpoint) string {
 }
 
 func endpointOn(m project.Member, network string) (project.Endpoint, bool) {
-	for _, e := range m.Endpoints {
-		if e.Network == network {
-			return e, true
-		}
-	}
-	return project.Endpoint{}, false
+	return slicesx.Find(m.Endpoints, func(e project.Endpoint) bool { return e.Network == network })
 }
 
 func hasName(m project.Member, network, name string) bool {
@@ -147,10 +138,7 @@ func (n Node) takesWrites(server project.Member) bool {
 // Answer returns the members on the networks of a query, and the members that those can reach. It leaves out each used
 // name that nobody answers to, because that may be part of a password.
 func (n Node) Answer(q project.MemberQuery) Node {
-	var asked []project.Endpoint
-	for _, network := range q.Networks {
-		asked = append(asked, project.Endpoint{Network: network})
-	}
+	asked := slicesx.Map(q.Networks, func(network string) project.Endpoint { return project.Endpoint{Network: network} })
 	var reached []project.Endpoint
 	for _, m := range n {
 		if sharedNetwork(m, asked) != "" {

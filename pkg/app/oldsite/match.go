@@ -10,6 +10,7 @@ import (
 	"strings"
 
 	"github.com/corebox-os/corebox/pkg/app/backup/transfer"
+	"github.com/corebox-os/corebox/pkg/base/slicesx"
 	"github.com/corebox-os/corebox/pkg/model/project"
 )
 
@@ -84,11 +85,7 @@ func (m Match) indexOfCopyWith(mount Mount) int {
 }
 
 func find(services []project.Service, name string) (project.Service, bool) {
-	at := slices.IndexFunc(services, func(s project.Service) bool { return s.Name == name })
-	if at < 0 {
-		return project.Service{}, false
-	}
-	return services[at], true
+	return slicesx.Find(services, func(s project.Service) bool { return s.Name == name })
 }
 
 // uses begins with the mounts that are written to.

@@ -7,6 +7,7 @@ package tarcopy
 
 import (
 	"archive/tar"
+	"cmp"
 	"errors"
 	"fmt"
 	"io"
@@ -44,9 +45,7 @@ func (t Target) Place(root string, isDir bool) (dir, name string, err error) {
 		return "", "", fmt.Errorf("there is no directory %s", t.Path)
 	}
 	dir, name = path.Split(strings.TrimRight(strings.TrimSuffix(t.Path, "/."), "/"))
-	if dir == "" {
-		dir = "."
-	}
+	dir = cmp.Or(dir, ".")
 	return dir, name, nil
 }
 

@@ -3,6 +3,7 @@
 package batch
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 )
@@ -26,10 +27,7 @@ type Batch struct {
 // Add puts one more argument behind the others. An error is Run's, or says that the
 // argument is longer than any command line.
 func (b *Batch) Add(arg string) error {
-	limit := b.MaxBytes
-	if limit == 0 {
-		limit = DefaultBytes
-	}
+	limit := cmp.Or(b.MaxBytes, DefaultBytes)
 	if b.bytes == 0 {
 		for _, word := range b.Command {
 			b.bytes += len(word) + 1

@@ -1,11 +1,14 @@
 package shell
 
 import (
+	"cmp"
 	"os"
 	"slices"
 	"strings"
 
 	"mvdan.cc/sh/v3/syntax"
+
+	"github.com/corebox-os/corebox/pkg/base/slicesx"
 )
 
 // Complete returns what the word that ends at a byte of a line may become, and where it
@@ -29,13 +32,7 @@ func (sh *Shell) Complete(line string, at int) (from int, words []string) {
 }
 
 func withPrefix(names []string, prefix string) []string {
-	var found []string
-	for _, name := range names {
-		if strings.HasPrefix(name, prefix) {
-			found = append(found, name)
-		}
-	}
-	return found
+	return slicesx.Filter(names, func(name string) bool { return strings.HasPrefix(name, prefix) })
 }
 
 // wordBefore finds the start of the last word, and whether a command's name stands there.
@@ -83,9 +80,7 @@ func (sh *Shell) completeFile(word string, programs bool) []string {
 	if rest, ok := strings.CutPrefix(folder, "~/"); ok {
 		search = sh.value("HOME") + "/" + rest
 	}
-	if search == "" {
-		search = "."
-	}
+	search = cmp.Or(search, ".")
 	entries, _ := os.ReadDir(search)
 	var found []string
 	for _, entry := range entries {

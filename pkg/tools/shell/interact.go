@@ -4,6 +4,7 @@ import (
 	"errors"
 	"io"
 	"os"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -68,12 +69,7 @@ func (sh *Shell) typed(list []*syntax.Stmt) {
 }
 
 func (j *jobs) stopped() bool {
-	for _, job := range j.list {
-		if job.stopped && !job.ended() {
-			return true
-		}
-	}
-	return false
+	return slices.ContainsFunc(j.list, func(job *job) bool { return job.stopped && !job.ended() })
 }
 
 type typed struct {

@@ -11,10 +11,10 @@ import (
 	"fmt"
 	"io"
 	"path"
-	"slices"
 
 	"golang.org/x/sys/unix"
 
+	"github.com/corebox-os/corebox/pkg/base/slicesx"
 	"github.com/corebox-os/corebox/pkg/model/project"
 )
 
@@ -131,11 +131,7 @@ func (d Description) HasOtherAccounts(earlier Description) bool {
 }
 
 func (d Description) kind() *kind {
-	at := slices.IndexFunc(kinds, func(k *kind) bool { return k.name == d.Engine })
-	if at < 0 {
-		return nil
-	}
-	return kinds[at]
+	return slicesx.First(kinds, func(k *kind) bool { return k.name == d.Engine })
 }
 
 // Check fails unless the engine is known, and Dir is a clean absolute path.

@@ -13,6 +13,7 @@ import (
 	"strings"
 
 	"github.com/corebox-os/corebox/pkg/app/backup/internal/command"
+	"github.com/corebox-os/corebox/pkg/base/slicesx"
 )
 
 // This file is for MariaDB too.
@@ -57,12 +58,7 @@ func mysqlLogins(c *container) (logins []login) {
 
 // mysqlSocket leaves out the socket of the X protocol. It returns "" if there is no other socket.
 func mysqlSocket(s *Server) string {
-	for _, socket := range s.listeners.sockets {
-		if !strings.Contains(path.Base(socket), "mysqlx") {
-			return socket
-		}
-	}
-	return ""
+	return slicesx.First(s.listeners.sockets, func(socket string) bool { return !strings.Contains(path.Base(socket), "mysqlx") })
 }
 
 func mysqlCommand(s *Server, program string, args ...string) command.Command {

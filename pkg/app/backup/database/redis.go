@@ -12,6 +12,7 @@ import (
 
 	"github.com/corebox-os/corebox/pkg/app/backup/internal/command"
 	"github.com/corebox-os/corebox/pkg/app/reconcile/engine"
+	"github.com/corebox-os/corebox/pkg/base/slicesx"
 )
 
 // This file is for Valkey too.
@@ -45,11 +46,7 @@ func redisLogins(c *container) []login {
 	for _, name := range []string{"REDIS_PASSWORD", "VALKEY_PASSWORD", "REDISCLI_AUTH", "VALKEYCLI_AUTH", "REDIS_HOST_PASSWORD", "REDIS_PASS"} {
 		passwords = append(passwords, c.variable(name))
 	}
-	var logins []login
-	for _, password := range passwords {
-		logins = append(logins, login{password: password})
-	}
-	return logins
+	return slicesx.Map(passwords, func(password string) login { return login{password: password} })
 }
 
 // askRedis returns the response, which may be an error message.

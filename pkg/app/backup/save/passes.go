@@ -22,6 +22,7 @@ import (
 	"github.com/corebox-os/corebox/pkg/app/reconcile/decide"
 	"github.com/corebox-os/corebox/pkg/app/reconcile/observe"
 	"github.com/corebox-os/corebox/pkg/app/reconcile/spec"
+	"github.com/corebox-os/corebox/pkg/base/slicesx"
 )
 
 // This file copies data in passes while its services run, and ends with a pass for which they are paused.
@@ -215,10 +216,7 @@ func pauseFor(ctx context.Context, o *operation.Operation, all []*backup, copies
 	if err != nil {
 		return err
 	}
-	var places []spec.MountedPlace
-	for _, c := range copies {
-		places = append(places, c.Place)
-	}
+	places := slicesx.Map(copies, func(c *stagedCopy) spec.MountedPlace { return c.Place })
 	var ids, names []string
 	for _, c := range decide.Writers(slices.Concat(facts.Containers, facts.Others).Active(), places) {
 		name := c.Name

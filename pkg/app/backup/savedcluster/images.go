@@ -8,6 +8,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/corebox-os/corebox/pkg/base/slicesx"
 	"github.com/corebox-os/corebox/pkg/model/project"
 )
 
@@ -73,10 +74,7 @@ func (i Image) Check() error {
 
 // Digests returns those of the Blobs.
 func (i Image) Digests() (all []string) {
-	for _, blob := range i.Blobs {
-		all = append(all, blob.Digest)
-	}
-	return all
+	return slicesx.Map(i.Blobs, func(blob project.Blob) string { return blob.Digest })
 }
 
 // SizeOf returns the bytes that some images take together, with each layer once.

@@ -46,10 +46,8 @@ func (f facts) describeWait(v project.Vitals, words advice.Words, replacesData b
 		text = "is still " + state
 	}
 	canGoBack := !replacesData && f.Goal().Number != f.Stable.Number && len(f.Stable.Services) > 0
-	for _, route := range f.Goal().Routes {
-		if route.Service == v.Service && canGoBack {
-			return text + "; to give up, press Ctrl-C and run " + words.Quote("rollback", f.Name, strconv.Itoa(f.Stable.Number))
-		}
+	if slices.ContainsFunc(f.Goal().Routes, func(route project.Route) bool { return route.Service == v.Service && canGoBack }) {
+		return text + "; to give up, press Ctrl-C and run " + words.Quote("rollback", f.Name, strconv.Itoa(f.Stable.Number))
 	}
 	return text
 }

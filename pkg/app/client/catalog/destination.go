@@ -1,6 +1,7 @@
 package catalog
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -47,9 +48,7 @@ func (d Destination) Read(ctx context.Context, log io.Writer) (setting project.C
 	if strings.HasPrefix(d.Repository, "/") {
 		d.Repository = strings.TrimSuffix(d.Repository, "/")
 	}
-	if d.Image == "" {
-		d.Image = project.DefaultRestic
-	}
+	d.Image = cmp.Or(d.Image, project.DefaultRestic)
 	s, err := d.asService(ctx, log)
 	if err != nil {
 		text := strings.TrimPrefix(strings.TrimPrefix(err.Error(), "service backups: "), "x-corebox.backup: ")

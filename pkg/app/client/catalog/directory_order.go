@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"github.com/corebox-os/corebox/pkg/app/store/gateway"
+	"github.com/corebox-os/corebox/pkg/base/slicesx"
 	"github.com/corebox-os/corebox/pkg/control/rollout"
 	"github.com/corebox-os/corebox/pkg/model/firewall/rules"
 	"github.com/corebox-os/corebox/pkg/node/change"
@@ -75,11 +76,7 @@ type ties map[string][]string
 func (t ties) reachableFrom(group string) []string {
 	names := []string{group}
 	for at := 0; at < len(names); at++ {
-		for _, other := range t[names[at]] {
-			if !slices.Contains(names, other) {
-				names = append(names, other)
-			}
-		}
+		names = slicesx.AppendNew(names, t[names[at]]...)
 	}
 	slices.Sort(names)
 	return names

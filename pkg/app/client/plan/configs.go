@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"github.com/corebox-os/corebox/pkg/base/series"
+	"github.com/corebox-os/corebox/pkg/base/slicesx"
 	nodechange "github.com/corebox-os/corebox/pkg/node/change"
 	nodeplan "github.com/corebox-os/corebox/pkg/node/plan"
 )
@@ -28,9 +29,7 @@ func (s *NodeSentences) Addf(node, format string, args ...any) {
 	if s.nodes[sentence] == nil {
 		s.order = append(s.order, sentence)
 	}
-	if !slices.Contains(s.nodes[sentence], node) {
-		s.nodes[sentence] = append(s.nodes[sentence], node)
-	}
+	s.nodes[sentence] = slicesx.AppendNew(s.nodes[sentence], node)
 }
 
 // Lines returns each sentence after the names of its nodes.
@@ -104,11 +103,7 @@ type Removal struct {
 func (all Previews) Removal(group string) Removal {
 	r := Removal{Group: group}
 	for _, node := range slices.Sorted(maps.Keys(all)) {
-		for _, l := range all[node].Removed {
-			if !slices.Contains(r.Keys, l) {
-				r.Keys = append(r.Keys, l)
-			}
-		}
+		r.Keys = slicesx.AppendNew(r.Keys, all[node].Removed...)
 		r.Users = append(r.Users, all[node].RemovedUsers...)
 	}
 	return r

@@ -8,6 +8,7 @@ import (
 
 	"github.com/corebox-os/corebox/pkg/app/client/internal/oldproxy"
 	"github.com/corebox-os/corebox/pkg/app/neighbours"
+	"github.com/corebox-os/corebox/pkg/base/slicesx"
 	"github.com/corebox-os/corebox/pkg/model/project"
 )
 
@@ -74,14 +75,8 @@ func (f Facts) MayBeTransaction(i Intent) bool {
 
 // usedDatabases lists the databases outside the application to which a service's node has seen it connect, or returns "".
 func (f Facts) usedDatabases(service string) string {
-	var servers []netip.AddrPort
-	for _, step := range f.stepsOf(service) {
-		servers = append(servers, step.OutsideDatabases...)
-	}
+	servers := slicesx.FlatMap(f.stepsOf(service), func(step project.Step) []netip.AddrPort { return step.OutsideDatabases })
 	slices.SortFunc(servers, netip.AddrPort.Compare)
-	var names []string
-	for _, server := range slices.Compact(servers) {
-		names = append(names, server.String())
-	}
+	names := slicesx.Map(slices.Compact(servers), netip.AddrPort.String)
 	return english.WordSeries(names, "and")
 }

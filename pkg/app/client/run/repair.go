@@ -11,6 +11,7 @@ import (
 	"github.com/corebox-os/corebox/pkg/app/client/plan"
 	"github.com/corebox-os/corebox/pkg/app/store/records"
 	"github.com/corebox-os/corebox/pkg/base/clock"
+	"github.com/corebox-os/corebox/pkg/base/slicesx"
 	"github.com/corebox-os/corebox/pkg/cluster/keyspace"
 	"github.com/corebox-os/corebox/pkg/cluster/registry"
 	"github.com/corebox-os/corebox/pkg/control/rollout"
@@ -62,10 +63,7 @@ func (r Runner) repair(ctx context.Context, name string, limit time.Duration, no
 		if len(failures) == 0 {
 			return nil
 		}
-		var lines []string
-		for _, failure := range failures {
-			lines = append(lines, failure.Error())
-		}
+		lines := slicesx.Map(failures, error.Error)
 		return errcode.Of(failures[0]).Mark(plan.Listing("not all of "+r.groups().Words.Subject(name)+" runs", slices.Sorted(slices.Values(lines))))
 	}
 }

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/corebox-os/corebox/pkg/base/openssh"
+	"github.com/corebox-os/corebox/pkg/base/slicesx"
 	"github.com/corebox-os/corebox/pkg/cluster/local"
 	"github.com/corebox-os/corebox/pkg/cluster/registry"
 )
@@ -77,12 +78,9 @@ func Guess(addresses []string, host string) string {
 
 // Of returns the login that leads to a node.
 func (all Logins) Of(n registry.Node) (Login, bool) {
-	for _, l := range all {
-		if l.Failure == nil && (l.Node.ID == n.ID || slices.Contains(n.FormerIDs, l.Node.ID)) {
-			return l, true
-		}
-	}
-	return Login{}, false
+	return slicesx.Find(all, func(l Login) bool {
+		return l.Failure == nil && (l.Node.ID == n.ID || slices.Contains(n.FormerIDs, l.Node.ID))
+	})
 }
 
 // Has reports whether an address has been tried.

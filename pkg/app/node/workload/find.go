@@ -9,6 +9,7 @@ import (
 	"github.com/moby/moby/api/types/container"
 
 	"github.com/corebox-os/corebox/pkg/base/drainer"
+	"github.com/corebox-os/corebox/pkg/base/slicesx"
 	"github.com/corebox-os/corebox/pkg/box/projectdir"
 	"github.com/corebox-os/corebox/pkg/model/project"
 	"github.com/corebox-os/corebox/pkg/model/service"
@@ -22,10 +23,7 @@ func (n Node) Containers(ctx context.Context, name string) ([]string, error) {
 		return nil, err
 	}
 	found, err := choose(all, name)
-	var names []string
-	for _, c := range found {
-		names = append(names, nameOf(c))
-	}
+	names := slicesx.Map(found, nameOf)
 	return names, err
 }
 

@@ -8,6 +8,7 @@ import (
 
 	"github.com/corebox-os/corebox/pkg/app/reconcile/spec"
 	"github.com/corebox-os/corebox/pkg/app/reconcile/state"
+	"github.com/corebox-os/corebox/pkg/base/slicesx"
 	"github.com/corebox-os/corebox/pkg/model/project"
 )
 
@@ -139,10 +140,7 @@ func (g *fileGuard) noteCeded() {
 
 func describeFiles(names []string) string {
 	const most = 3
-	var shown []string
-	for _, name := range names[:min(len(names), most)] {
-		shown = append(shown, spec.DescribeShipped(name))
-	}
+	shown := slicesx.Map(names[:min(len(names), most)], spec.DescribeShipped)
 	if len(names) > most {
 		return fmt.Sprintf("%s and %d more", strings.Join(shown, ", "), len(names)-most)
 	}

@@ -28,6 +28,7 @@ import (
 	"github.com/corebox-os/corebox/pkg/app/reconcile/state"
 	"github.com/corebox-os/corebox/pkg/app/space"
 	"github.com/corebox-os/corebox/pkg/base/hostnet"
+	"github.com/corebox-os/corebox/pkg/base/slicesx"
 	"github.com/corebox-os/corebox/pkg/box/datarecord"
 	"github.com/corebox-os/corebox/pkg/box/hostpath"
 	"github.com/corebox-os/corebox/pkg/box/hostport"
@@ -256,10 +257,7 @@ func Exists(name string) bool {
 // inspectNode looks for the paths, interfaces and ports that the services need.
 func (v observation) inspectNode() {
 	v.Paths, v.Interfaces, v.BusyPorts = map[string]state.Path{}, map[string]bool{}, map[spec.Port]bool{}
-	var paths []string
-	for _, s := range v.Journal.Swaps {
-		paths = append(paths, s.Staged)
-	}
+	paths := slicesx.Map(v.Journal.Swaps, func(s state.Swap) string { return s.Staged })
 	listeners := map[string]map[uint16][]netip.Addr{} // by protocol
 	for _, s := range v.Services {
 		paths = append(paths, s.Devices...)

@@ -2,6 +2,7 @@ package state
 
 import (
 	"maps"
+	"slices"
 	"time"
 
 	"github.com/corebox-os/corebox/pkg/app/reconcile/spec"
@@ -94,12 +95,7 @@ func (r Restore) After(last Restore) Restore {
 
 // Covers reports whether the restore replaces a location.
 func (r Restore) Covers(location string) bool {
-	for _, e := range r.Exchanges {
-		if spec.IsBelow(e.Arrival.Location, location) {
-			return true
-		}
-	}
-	return false
+	return slices.ContainsFunc(r.Exchanges, func(e Exchange) bool { return spec.IsBelow(e.Arrival.Location, location) })
 }
 
 // ProvenanceOf returns the provenance of the data which a restore is about to displace.

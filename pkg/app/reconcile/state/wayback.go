@@ -5,6 +5,8 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+
+	"github.com/corebox-os/corebox/pkg/base/slicesx"
 )
 
 // A WayBack says what the rollback of a savepoint has done besides bringing the earlier files back.
@@ -38,10 +40,7 @@ func FilesOf(paths []string) Files {
 
 // String returns a list such as `"/srv/a", "/srv/b" and 3 more`.
 func (f Files) String() string {
-	var quoted []string
-	for _, name := range f.Paths {
-		quoted = append(quoted, strconv.Quote(name))
-	}
+	quoted := slicesx.Map(f.Paths, strconv.Quote)
 	list := strings.Join(quoted, ", ")
 	if more := f.Count - len(f.Paths); more > 0 {
 		return fmt.Sprintf("%s and %d more", list, more)

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"slices"
 
+	"github.com/corebox-os/corebox/pkg/base/slicesx"
 	"github.com/corebox-os/corebox/pkg/cluster/registry"
 	"github.com/corebox-os/corebox/pkg/model/project"
 )
@@ -56,10 +57,7 @@ func needs(s, other project.Service) bool {
 
 // earlier returns the zero value for a new service.
 func (p Request) earlier(name string) Earlier {
-	if at := slices.IndexFunc(p.Before, func(old Earlier) bool { return old.Name == name }); at >= 0 {
-		return p.Before[at]
-	}
-	return Earlier{}
+	return slicesx.First(p.Before, func(old Earlier) bool { return old.Name == name })
 }
 
 // besideEarlierData narrows the nodes for new data to the node that has all the project's other data, if there is such a

@@ -10,6 +10,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/corebox-os/corebox/pkg/base/slicesx"
 	"github.com/corebox-os/corebox/pkg/cluster/registry"
 	"github.com/corebox-os/corebox/pkg/control/rollout"
 	"github.com/corebox-os/corebox/pkg/model/advice"
@@ -53,10 +54,7 @@ func asDataNode(n registry.Node) project.DataNode {
 }
 
 func namesOf(nodes []registry.Node) (names []string) {
-	for _, n := range nodes {
-		names = append(names, n.Name)
-	}
-	return names
+	return slicesx.Map(nodes, func(n registry.Node) string { return n.Name })
 }
 
 func (p Request) index(service string) int {

@@ -4,6 +4,7 @@ import (
 	"maps"
 	"slices"
 
+	"github.com/corebox-os/corebox/pkg/base/slicesx"
 	"github.com/corebox-os/corebox/pkg/cluster/registry"
 	"github.com/corebox-os/corebox/pkg/control/rollout"
 	"github.com/corebox-os/corebox/pkg/model/project"
@@ -59,10 +60,5 @@ func NodesOfServices(r rollout.Revision, nodes []registry.Entry) map[string][]st
 
 // DataNodeIn returns the node that has a service's data in a revision, or the zero value.
 func DataNodeIn(r rollout.Revision, service string) project.DataNode {
-	for _, p := range r.Services {
-		if p.Name == service {
-			return p.DataNode
-		}
-	}
-	return project.DataNode{}
+	return slicesx.First(r.Services, func(p project.Placement) bool { return p.Name == service }).DataNode
 }

@@ -9,6 +9,8 @@ import (
 	"slices"
 	"strings"
 	"time"
+
+	"github.com/corebox-os/corebox/pkg/base/slicesx"
 )
 
 // Label is the key of the node label whose value is a Role. The group of these nodes has the same name.
@@ -178,11 +180,7 @@ func (c Cluster) Member(name string) (Member, bool) {
 }
 
 func (c Cluster) first(matches func(Member) bool) (Member, bool) {
-	i := slices.IndexFunc(c.Members, matches)
-	if i < 0 {
-		return Member{}, false
-	}
-	return c.Members[i], true
+	return slicesx.Find(c.Members, matches)
 }
 
 // staying returns the cluster without the members that leave.

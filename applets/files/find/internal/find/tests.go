@@ -3,6 +3,7 @@ package find
 import (
 	"fmt"
 	"os"
+	"slices"
 	"strconv"
 	"strings"
 
@@ -117,12 +118,7 @@ func (p *parser) kind(of func(*tree.File) uint32) func(string) (test, error) {
 		}
 		return func(f *tree.File) bool {
 			found := of(f)
-			for _, kind := range kinds {
-				if kind == found {
-					return true
-				}
-			}
-			return false
+			return slices.ContainsFunc(kinds, func(kind uint32) bool { return kind == found })
 		}, nil
 	}
 }

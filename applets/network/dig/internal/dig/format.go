@@ -7,6 +7,8 @@ import (
 	"unicode"
 
 	"github.com/miekg/dns"
+
+	"github.com/corebox-os/corebox/pkg/base/slicesx"
 )
 
 // A Format says which parts of an answer dig writes.
@@ -39,10 +41,7 @@ func (f Format) Write(w io.Writer, a *Answer) {
 		writeHeader(w, a)
 	}
 	if f.Question {
-		var lines []string
-		for _, q := range a.Question {
-			lines = append(lines, ";"+questionRow(q))
-		}
+		lines := slicesx.Map(a.Question, func(q dns.Question) string { return ";" + questionRow(q) })
 		f.section(w, "QUESTION", lines)
 	}
 	for _, s := range []struct {

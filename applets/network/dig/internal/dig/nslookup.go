@@ -1,6 +1,7 @@
 package dig
 
 import (
+	"cmp"
 	"fmt"
 	"io"
 	"strings"
@@ -14,10 +15,7 @@ func WriteServer(w io.Writer, s Server) { fmt.Fprintf(w, "Server:\t\t%s\nAddress
 // WriteLookup writes records as nslookup does.
 func WriteLookup(w io.Writer, records []dns.RR) {
 	for _, rr := range records {
-		name := strings.TrimSuffix(rr.Header().Name, ".")
-		if name == "" {
-			name = "."
-		}
+		name := cmp.Or(strings.TrimSuffix(rr.Header().Name, "."), ".")
 		switch rr := rr.(type) {
 		case *dns.OPT:
 		case *dns.A:

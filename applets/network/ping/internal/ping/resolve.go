@@ -56,8 +56,7 @@ func Source(target netip.Addr, device string, from netip.Addr) (netip.Addr, erro
 		dialer.LocalAddr = net.UDPAddrFromAddrPort(netip.AddrPortFrom(from, 0))
 	}
 	conn, err := dialer.Dial("udp", netip.AddrPortFrom(target, 1025).String())
-	var errno syscall.Errno
-	if errors.As(err, &errno) {
+	if errno, ok := errors.AsType[syscall.Errno](err); ok {
 		return netip.Addr{}, errno
 	}
 	if err != nil {

@@ -44,8 +44,7 @@ func (p *peer) accept() error {
 // refuse tells the other side what is wrong with one file. The next one may be well.
 func (p *peer) refuse(what string, err error) error {
 	p.failed = true
-	var pathErr *fs.PathError
-	if errors.As(err, &pathErr) {
+	if pathErr, ok := errors.AsType[*fs.PathError](err); ok {
 		err = pathErr.Err
 	}
 	_, err = fmt.Fprintf(p.out, "\x01scp: cannot copy %s: %v\n", what, err)

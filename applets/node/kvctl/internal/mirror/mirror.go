@@ -3,6 +3,7 @@
 package mirror
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -148,10 +149,7 @@ func (m *Mirror) rename(key []byte) string {
 
 // start and end are the range of a prefix; all keys when it is empty.
 func start(prefix string) string {
-	if prefix == "" {
-		return "\x00"
-	}
-	return prefix
+	return cmp.Or(prefix, "\x00")
 }
 
 func end(prefix string) string {

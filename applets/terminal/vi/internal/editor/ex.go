@@ -1,6 +1,7 @@
 package editor
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"slices"
@@ -404,10 +405,7 @@ func (e *Editor) set(argument string) error {
 }
 
 func (e *Editor) where() string {
-	name := e.name
-	if name == "" {
-		name = "no name yet"
-	}
+	name := cmp.Or(e.name, "no name yet")
 	if e.changed() {
 		name += ", changed"
 	}

@@ -1,6 +1,7 @@
 package editor
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"io/fs"
@@ -78,9 +79,7 @@ func (e *Editor) edit(name string, force bool) error {
 	if e.changed() && !force {
 		return errChanged
 	}
-	if name == "" {
-		name = e.name
-	}
+	name = cmp.Or(name, e.name)
 	if name == "" {
 		return errors.New("no file name to edit")
 	}

@@ -22,6 +22,7 @@ import (
 	"github.com/corebox-os/corebox/pkg/app/reconcile/observe"
 	"github.com/corebox-os/corebox/pkg/app/reconcile/spec"
 	"github.com/corebox-os/corebox/pkg/app/reconcile/state"
+	"github.com/corebox-os/corebox/pkg/base/slicesx"
 	"github.com/corebox-os/corebox/pkg/model/project"
 )
 
@@ -167,10 +168,5 @@ func (i *instance) runRestore(ctx context.Context, dump *os.File) error {
 
 // sourceOf returns "" for a target at which the instance has no files of the node.
 func (i *instance) sourceOf(target string) string {
-	for _, m := range i.container.Mounts {
-		if m.Target == target {
-			return m.Source
-		}
-	}
-	return ""
+	return slicesx.First(i.container.Mounts, func(m spec.MountedPlace) bool { return m.Target == target }).Source
 }

@@ -26,6 +26,7 @@ import (
 	"github.com/corebox-os/corebox/pkg/app/reconcile/spec"
 	"github.com/corebox-os/corebox/pkg/app/reconcile/state"
 	"github.com/corebox-os/corebox/pkg/base/size"
+	"github.com/corebox-os/corebox/pkg/base/slicesx"
 	"github.com/corebox-os/corebox/pkg/disk/quota"
 )
 
@@ -235,8 +236,5 @@ func graft(ctx context.Context, outer, inner Arrival) error {
 }
 
 func RoomsFor(arrivals []Arrival) (dirs []string) {
-	for _, a := range arrivals {
-		dirs = append(dirs, locate.RoomFor(a.Place.Path))
-	}
-	return dirs
+	return slicesx.Map(arrivals, func(a Arrival) string { return locate.RoomFor(a.Place.Path) })
 }

@@ -15,6 +15,8 @@ import (
 	"time"
 
 	"github.com/miekg/dns"
+
+	"github.com/corebox-os/corebox/pkg/base/slicesx"
 )
 
 const (
@@ -60,9 +62,7 @@ func findResolvers(ctx context.Context, name string) (addresses []string) {
 	watcher := net.Resolver{PreferGo: true, Dial: func(_ context.Context, _, address string) (net.Conn, error) {
 		mu.Lock()
 		defer mu.Unlock()
-		if !slices.Contains(addresses, address) {
-			addresses = append(addresses, address)
-		}
+		addresses = slicesx.AppendNew(addresses, address)
 		return nil, errors.ErrUnsupported
 	}}
 	_, _ = watcher.LookupNS(ctx, name) // it fails at each

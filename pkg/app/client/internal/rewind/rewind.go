@@ -7,6 +7,7 @@ import (
 	"maps"
 	"slices"
 
+	"github.com/corebox-os/corebox/pkg/base/slicesx"
 	"github.com/corebox-os/corebox/pkg/model/project"
 )
 
@@ -21,11 +22,7 @@ type Services []Service
 
 // Find returns a service by its name.
 func (all Services) Find(name string) (Service, bool) {
-	at := slices.IndexFunc(all, func(s Service) bool { return s.Name == name })
-	if at < 0 {
-		return Service{}, false
-	}
-	return all[at], true
+	return slicesx.Find(all, func(s Service) bool { return s.Name == name })
 }
 
 // RunsLike reports whether two definitions make the same containers.
@@ -156,11 +153,7 @@ func (r Request) usedBy(name string) (names []string) {
 func (r Request) reaches(name string, matches func(string) bool) bool {
 	reached := []string{name}
 	for i := 0; i < len(reached); i++ {
-		for _, other := range r.usedBy(reached[i]) {
-			if !slices.Contains(reached, other) {
-				reached = append(reached, other)
-			}
-		}
+		reached = slicesx.AppendNew(reached, r.usedBy(reached[i])...)
 	}
 	return slices.ContainsFunc(reached, matches)
 }
