@@ -9,6 +9,8 @@ import (
 	"sync"
 	"syscall"
 	"time"
+
+	"github.com/corebox-os/corebox/pkg/base/clock"
 )
 
 // shutdownLimit allows for boxd's two minutes to stop containers.
@@ -137,10 +139,8 @@ func (n *Node) insist(ctx context.Context, command string, limit time.Duration) 
 			_ = n.monitor(ctx, command, once) // QEMU may exit before it replies
 			sent = time.Now()
 		}
-		select {
-		case <-ctx.Done():
+		if !clock.Sleep(ctx, 50*time.Millisecond) {
 			return false
-		case <-time.After(50 * time.Millisecond):
 		}
 	}
 	return true

@@ -10,6 +10,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/corebox-os/corebox/pkg/base/clock"
 	"github.com/corebox-os/corebox/pkg/vm/internal/ether"
 )
 
@@ -102,10 +103,8 @@ func (n *Node) awaitBoot(ctx context.Context) (development bool, failed []string
 		if !n.running() {
 			return false, nil, fmt.Errorf("%s stopped before it was ready; see %s", n.Name, n.path(consoleLog))
 		}
-		select {
-		case <-ctx.Done():
+		if !clock.Sleep(ctx, 2*time.Second) {
 			return false, nil, fmt.Errorf("%s is not ready, and keeps running; see %s: %w", n.Name, n.path(consoleLog), errors.Join(ctx.Err(), err))
-		case <-time.After(2 * time.Second):
 		}
 	}
 }

@@ -25,7 +25,7 @@ type options struct {
 	file, dir, compressor                             string
 	format                                            archive.Format
 	auto, keepOld, toStdout, touch, numeric, xattrs   bool
-	follow, oneDevice, flat, wildcards, anchored      bool
+	follow, oneDevice, flat, wildcards                bool
 	transforms                                        []*sed.Machine
 	overwrite, skipOld, diff, keepNewer, showStripped bool
 	sameModes, sameOwner, hasList                     bool

@@ -18,6 +18,7 @@ import (
 	"github.com/moby/moby/client"
 	"github.com/spf13/cobra"
 
+	"github.com/corebox-os/corebox/pkg/base/clock"
 	"github.com/corebox-os/corebox/pkg/box/quadlet"
 )
 
@@ -102,10 +103,7 @@ func follow(ctx context.Context, c command.Cli, name string) error {
 			}
 			return nil
 		}
-		select {
-		case <-ctx.Done():
-		case <-time.After(again):
-		}
+		clock.Sleep(ctx, again)
 	}
 	return nil
 }

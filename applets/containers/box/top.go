@@ -16,6 +16,7 @@ import (
 	"github.com/spf13/cobra"
 	"golang.org/x/sync/errgroup"
 
+	"github.com/corebox-os/corebox/pkg/base/clock"
 	"github.com/corebox-os/corebox/pkg/box/usage"
 	"github.com/corebox-os/corebox/pkg/tools/screen"
 )
@@ -79,10 +80,8 @@ func (v *topView) print(ctx context.Context, times int, delay time.Duration) err
 		if _, err := fmt.Fprintln(v.docker.Out(), text); err != nil || i == times {
 			return err
 		}
-		select {
-		case <-ctx.Done():
+		if !clock.Sleep(ctx, delay) {
 			return nil
-		case <-time.After(delay):
 		}
 	}
 }

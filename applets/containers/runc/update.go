@@ -77,8 +77,7 @@ func limits(ctx *ucli.Context) (*specs.LinuxResources, error) {
 		r.Pids = &specs.LinuxPids{Limit: limit}
 	}
 	if ctx.IsSet("blkio-weight") {
-		weight := uint16(ctx.Int("blkio-weight"))
-		r.BlockIO = &specs.LinuxBlockIO{Weight: &weight}
+		r.BlockIO = &specs.LinuxBlockIO{Weight: new(uint16(ctx.Int("blkio-weight")))}
 	}
 	return r, nil
 }

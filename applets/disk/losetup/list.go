@@ -12,14 +12,12 @@ import (
 
 	"github.com/corebox-os/corebox/applets/internal/columns"
 	"github.com/corebox-os/corebox/pkg/base/cli"
+	"github.com/corebox-os/corebox/pkg/base/slicesx"
 )
 
 func inUse() (devices []string) {
 	dirs, _ := filepath.Glob("/sys/block/loop*/loop") // the pattern is valid
-	for _, dir := range dirs {
-		devices = append(devices, "/dev/"+filepath.Base(filepath.Dir(dir)))
-	}
-	return devices
+	return slicesx.Map(dirs, func(dir string) string { return "/dev/" + filepath.Base(filepath.Dir(dir)) })
 }
 
 // attribute reads sysfs, which needs no privileges. A detached device has no attributes.

@@ -91,15 +91,11 @@ func names() []string {
 func choose(wanted []string) ([]column, error) {
 	var chosen []column
 	for _, name := range wanted {
-		before := len(chosen)
-		for _, c := range columns() {
-			if strings.EqualFold(c.name, name) {
-				chosen = append(chosen, c)
-			}
-		}
-		if len(chosen) == before {
+		c, found := slicesx.Find(columns(), func(c column) bool { return strings.EqualFold(c.name, name) })
+		if !found {
 			return nil, cli.Usagef("unknown column %s; 'lsblk --help' lists them", name)
 		}
+		chosen = append(chosen, c)
 	}
 	return chosen, nil
 }

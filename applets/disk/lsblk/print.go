@@ -1,6 +1,7 @@
 package lsblk
 
 import (
+	"cmp"
 	"fmt"
 	"io"
 	"os"
@@ -13,13 +14,9 @@ import (
 // branches draws the place of a row in the tree, with lines where the locale has them.
 func (r row) branches() string {
 	end, fork, pass := "`-", "|-", "| "
-	for _, name := range []string{"LC_ALL", "LC_CTYPE", "LANG"} {
-		if value := strings.ToLower(os.Getenv(name)); value != "" {
-			if strings.Contains(value, "utf-8") || strings.Contains(value, "utf8") {
-				end, fork, pass = "└─", "├─", "│ "
-			}
-			break
-		}
+	locale := strings.ToLower(cmp.Or(os.Getenv("LC_ALL"), os.Getenv("LC_CTYPE"), os.Getenv("LANG")))
+	if strings.Contains(locale, "utf-8") || strings.Contains(locale, "utf8") {
+		end, fork, pass = "└─", "├─", "│ "
 	}
 	text := ""
 	for i, last := range r.last {
@@ -140,10 +137,7 @@ func (c column) json(v *viewer, r row) string {
 	case c.name == "MOUNTPOINTS" && value == "":
 		return "[null]"
 	case c.name == "MOUNTPOINTS":
-		var points []string
-		for point := range strings.SplitSeq(value, "\n") {
-			points = append(points, quote(point))
-		}
+		points := slicesx.Map(strings.Split(value, "\n"), quote)
 		return "[" + strings.Join(points, ", ") + "]"
 	case value == "":
 		return "null"

@@ -1,6 +1,7 @@
 package mount
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"os"
@@ -106,10 +107,7 @@ func findExact(table []mount.Entry, name string) (found mount.Entry, ok bool) {
 }
 
 func (p *options) fromTable(e mount.Entry) mount.Request {
-	kind := e.Type
-	if p.kind != "" {
-		kind = p.kind
-	}
+	kind := cmp.Or(p.kind, e.Type)
 	return mount.Request{
 		Source: e.Source, Target: e.Target, Type: kind,
 		Options: mount.ParseOptions(p.joined(e.Options)), WriteOrFail: p.writable,

@@ -3,6 +3,7 @@ package df
 import (
 	"cmp"
 	"io"
+	"maps"
 	"slices"
 	"strconv"
 	"strings"
@@ -50,12 +51,7 @@ func columns() map[string]column {
 }
 
 func columnNames() []string {
-	var names []string
-	for name := range columns() {
-		names = append(names, name)
-	}
-	slices.Sort(names)
-	return names
+	return slices.Sorted(maps.Keys(columns()))
 }
 
 func percent(used, free uint64) string {

@@ -12,6 +12,7 @@ import (
 	"sync"
 
 	"github.com/corebox-os/corebox/pkg/base/cli"
+	"github.com/corebox-os/corebox/pkg/base/slicesx"
 	"github.com/corebox-os/corebox/pkg/tools/batch"
 )
 
@@ -130,10 +131,7 @@ func (r *runner) replace(items *items, command []string, text string) error {
 		if err != nil {
 			return err
 		}
-		argv := make([]string, len(command))
-		for i, word := range command {
-			argv[i] = strings.ReplaceAll(word, text, line.text)
-		}
+		argv := slicesx.Map(command, func(word string) string { return strings.ReplaceAll(word, text, line.text) })
 		if err := r.start(argv); err != nil {
 			return err
 		}

@@ -34,9 +34,7 @@ func (t *tool) multipart() (body []byte, contentType string, err error) {
 			defer file.Close()
 			content = file
 			if value[0] == '@' {
-				if fileName == "" {
-					fileName = filepath.Base(value[1:])
-				}
+				fileName = cmp.Or(fileName, filepath.Base(value[1:]))
 				if kind == "" {
 					kind = mime.TypeByExtension(filepath.Ext(fileName))
 				}

@@ -152,9 +152,7 @@ func (t *tool) chooseProxy(r *http.Request) (*url.URL, error) {
 	} else if proxy == "" {
 		proxy = first("https_proxy", "HTTPS_PROXY", "all_proxy", "ALL_PROXY")
 	}
-	if not == "" {
-		not = first("no_proxy", "NO_PROXY")
-	}
+	not = cmp.Or(not, first("no_proxy", "NO_PROXY"))
 	if proxy == "" || matchHost(r.URL.Hostname(), not) {
 		return nil, nil
 	}

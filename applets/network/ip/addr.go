@@ -255,10 +255,7 @@ func addressFlags(r *record, a addr) {
 	if a.family == unix.AF_INET6 {
 		second = "temporary"
 	}
-	for _, f := range []struct {
-		bit  uint32
-		name string
-	}{
+	for _, f := range []namedBit{
 		{unix.IFA_F_SECONDARY, second}, {unix.IFA_F_NODAD, "nodad"}, {unix.IFA_F_OPTIMISTIC, "optimistic"},
 		{unix.IFA_F_DADFAILED, "dadfailed"}, {unix.IFA_F_HOMEADDRESS, "home"}, {unix.IFA_F_DEPRECATED, "deprecated"},
 		{unix.IFA_F_TENTATIVE, "tentative"}, {unix.IFA_F_PERMANENT, "dynamic"}, {unix.IFA_F_MANAGETEMPADDR, "mngtmpaddr"},

@@ -85,6 +85,15 @@ func (w *words) device(after string) (netlink.Link, error) {
 	return device(name)
 }
 
+// deviceIndex reads the name of a device, and returns its index.
+func (w *words) deviceIndex(after string) (int, error) {
+	found, err := w.device(after)
+	if err != nil {
+		return 0, err
+	}
+	return found.Attrs().Index, nil
+}
+
 // A linkFilter says which links to show.
 type linkFilter struct {
 	index, master int
@@ -101,20 +110,15 @@ func (f linkFilter) match(l link) bool {
 
 // take reads one word of a filter, or says that it is none of its own.
 func (f *linkFilter) take(word string, w *words) (ok bool, err error) {
-	var found netlink.Link
 	switch word {
 	case "up":
 		f.up = true
 	case "type":
 		f.kind, err = w.value(word)
 	case "master":
-		if found, err = w.device(word); err == nil {
-			f.master = found.Attrs().Index
-		}
+		f.master, err = w.deviceIndex(word)
 	case "dev":
-		if found, err = w.device(word); err == nil {
-			f.index = found.Attrs().Index
-		}
+		f.index, err = w.deviceIndex(word)
 	default:
 		return false, nil
 	}
@@ -224,10 +228,7 @@ func (t *tool) linkFlags(l link) []string {
 		names = append(names, "NO-CARRIER")
 	}
 	rest := l.flags &^ unix.IFF_RUNNING
-	for _, f := range []struct {
-		bit  uint32
-		name string
-	}{
+	for _, f := range []namedBit{
 		{unix.IFF_LOOPBACK, "LOOPBACK"}, {unix.IFF_BROADCAST, "BROADCAST"}, {unix.IFF_POINTOPOINT, "POINTOPOINT"},
 		{unix.IFF_MULTICAST, "MULTICAST"}, {unix.IFF_NOARP, "NOARP"}, {unix.IFF_ALLMULTI, "ALLMULTI"},
 		{unix.IFF_PROMISC, "PROMISC"}, {unix.IFF_MASTER, "MASTER"}, {unix.IFF_SLAVE, "SLAVE"}, {unix.IFF_DEBUG, "DEBUG"},

@@ -16,8 +16,7 @@ func newLink(attrs netlink.LinkAttrs, kind string, w *words) (netlink.Link, erro
 		return bridge, settings(kind, w, map[string]func(string) error{
 			"vlan_filtering": func(word string) error {
 				on, err := w.number(word)
-				filter := on != 0
-				bridge.VlanFiltering = &filter
+				bridge.VlanFiltering = new(on != 0)
 				return err
 			},
 		})
@@ -126,12 +125,6 @@ func newVxlan(attrs netlink.LinkAttrs, w *words) (netlink.Link, error) {
 		"local":   func(word string) (err error) { vxlan.SrcAddr, err = w.address(word); return err },
 		"group":   remote, "remote": remote,
 		"nolearning": func(string) error { vxlan.Learning = false; return nil },
-		"dev": func(word string) error {
-			parent, err := w.device(word)
-			if err == nil {
-				vxlan.VtepDevIndex = parent.Attrs().Index
-			}
-			return err
-		},
+		"dev":        func(word string) (err error) { vxlan.VtepDevIndex, err = w.deviceIndex(word); return err },
 	})
 }

@@ -174,10 +174,7 @@ func (t *tool) linkAdd(w *words) error {
 		case "type":
 			kind, err = w.value(word)
 		case "link":
-			var parent netlink.Link
-			if parent, err = w.device(word); err == nil {
-				attrs.ParentIndex = parent.Attrs().Index
-			}
+			attrs.ParentIndex, err = w.deviceIndex(word)
 		case "mtu":
 			attrs.MTU, err = w.number(word)
 		case "txqueuelen", "txqlen", "qlen":

@@ -40,10 +40,7 @@ func (t *tool) neighbourFilter(w *words) (neighbourFilter, error) {
 		var err error
 		switch word {
 		case "dev":
-			var found netlink.Link
-			if found, err = w.device(word); err == nil {
-				f.device = found.Attrs().Index
-			}
+			f.device, err = w.deviceIndex(word)
 		case "nud":
 			var state int
 			state, err = w.state()
@@ -186,10 +183,7 @@ func (t *tool) neighbourChange(w *words, verb string, change func(*netlink.Neigh
 		var err error
 		switch word {
 		case "dev":
-			var found netlink.Link
-			if found, err = w.device(word); err == nil {
-				n.LinkIndex = found.Attrs().Index
-			}
+			n.LinkIndex, err = w.deviceIndex(word)
 		case "lladdr":
 			n.HardwareAddr, err = w.hardware(word)
 		case "nud":

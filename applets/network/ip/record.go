@@ -4,6 +4,8 @@ import (
 	"encoding/json"
 	"fmt"
 	"strings"
+
+	"github.com/corebox-os/corebox/pkg/base/slicesx"
 )
 
 // A record is what ip says about one thing, as text and as JSON at once, so that the two
@@ -38,10 +40,7 @@ func (r *record) printf(format string, args ...any) { fmt.Fprintf(&r.text, forma
 // flush prints all records.
 func (t *tool) flush() error {
 	if t.json {
-		all := make([]object, 0, len(t.records))
-		for _, r := range t.records {
-			all = append(all, r.object)
-		}
+		all := slicesx.Map(t.records, func(r *record) object { return r.object })
 		p := printer{pretty: t.pretty}
 		p.value(all)
 		fmt.Fprintln(t.call.Out, p.String())
@@ -129,4 +128,10 @@ func (p *printer) scalar(v any) {
 		panic(err) // members hold only strings and numbers
 	}
 	p.Write(text)
+}
+
+// A namedBit is one of the kernel's flags, with the word that shows it.
+type namedBit struct {
+	bit  uint32
+	name string
 }

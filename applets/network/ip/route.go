@@ -9,6 +9,7 @@ import (
 
 	"github.com/corebox-os/corebox/pkg/base/cli"
 	"github.com/corebox-os/corebox/pkg/base/netx"
+	"github.com/corebox-os/corebox/pkg/base/slicesx"
 )
 
 func (t *tool) route(w *words) error {
@@ -81,10 +82,7 @@ func (t *tool) routeFilter(w *words) (f routeFilter, err error) {
 	for word, ok := w.next(); ok && err == nil; word, ok = w.next() {
 		switch word {
 		case "dev", "oif":
-			device, e := w.device(word)
-			if err = e; err == nil {
-				f.device = device.Attrs().Index
-			}
+			f.device, err = w.deviceIndex(word)
 		case "table":
 			if next, _ := w.peek(); next == "all" {
 				w.next()
@@ -123,13 +121,7 @@ func (t *tool) readRoutes(f routeFilter) ([]route, error) {
 	if err != nil {
 		return nil, cli.Cannot("read", "the routes", err)
 	}
-	var routes []route
-	for _, m := range messages {
-		if r := newRoute(m); f.matches(r) {
-			routes = append(routes, r)
-		}
-	}
-	return routes, nil
+	return slicesx.Filter(slicesx.Map(messages, newRoute), f.matches), nil
 }
 
 func (t *tool) routeShow(w *words) error {

@@ -98,10 +98,7 @@ func (t *tool) gateway(o *object, out *record, attrs netx.Attrs) {
 
 func hopFlags(o *object, out *record, flags uint32) {
 	names := []string{}
-	for _, f := range []struct {
-		bit  uint32
-		name string
-	}{
+	for _, f := range []namedBit{
 		{unix.RTNH_F_DEAD, "dead"}, {unix.RTNH_F_ONLINK, "onlink"}, {unix.RTNH_F_PERVASIVE, "pervasive"},
 		{unix.RTNH_F_OFFLOAD, "offload"}, {unix.RTNH_F_LINKDOWN, "linkdown"}, {unix.RTNH_F_UNRESOLVED, "unresolved"},
 	} {
@@ -116,10 +113,7 @@ func hopFlags(o *object, out *record, flags uint32) {
 // routeCache prints how the kernel sees a route that it looked up (RTCF_*).
 func routeCache(out *record, flags uint32) {
 	names := []string{}
-	for _, f := range []struct {
-		bit  uint32
-		name string
-	}{
+	for _, f := range []namedBit{
 		{0x80000000, "local"}, {0x08000000, "reject"}, {0x20000000, "mc"}, {0x10000000, "brd"}, {0x02000000, "dst-nat"},
 		{0x00800000, "src-nat"}, {0x00400000, "masq"}, {0x01000000, "dst-direct"}, {0x04000000, "src-direct"},
 		{0x00040000, "redirected"}, {0x00020000, "redirect"}, {0x00010000, "fastroute"}, {0x00002000, "notify"}, {0x00001000, "tproxy"},

@@ -99,10 +99,7 @@ func routeWord(r *netlink.Route, word string, w *words) (known bool, err error) 
 	case "via":
 		err = setGateway(r, w)
 	case "dev", "oif":
-		var found netlink.Link
-		if found, err = w.device(word); err == nil {
-			r.LinkIndex = found.Attrs().Index
-		}
+		r.LinkIndex, err = w.deviceIndex(word)
 	case "src":
 		r.Src, err = w.address(word)
 	case "table":
@@ -150,10 +147,7 @@ func addNexthop(r *netlink.Route, w *words) error {
 		case "via":
 			hop.Gw, err = w.address(word)
 		case "dev":
-			var found netlink.Link
-			if found, err = w.device(word); err == nil {
-				hop.LinkIndex = found.Attrs().Index
-			}
+			hop.LinkIndex, err = w.deviceIndex(word)
 		case "weight":
 			hop.Hops, err = w.number(word)
 			hop.Hops--

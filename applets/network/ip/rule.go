@@ -1,6 +1,7 @@
 package ip
 
 import (
+	"cmp"
 	"encoding/binary"
 	"fmt"
 	"net/netip"
@@ -31,10 +32,7 @@ func (t *tool) ruleShow(w *words) error {
 			return err
 		}
 	}
-	family := t.family
-	if family == unix.AF_UNSPEC {
-		family = unix.AF_INET
-	}
+	family := cmp.Or(t.family, unix.AF_INET)
 	messages, err := netx.Dump(unix.RTM_GETRULE, &nl.RtMsg{RtMsg: unix.RtMsg{Family: uint8(family)}})
 	if err != nil {
 		return cli.Cannot("read", "the rules", err)

@@ -2,6 +2,7 @@ package ss
 
 import (
 	"bufio"
+	"cmp"
 	"net"
 	"net/netip"
 	"os"
@@ -105,10 +106,8 @@ func (q *query) port(protocol string, port uint16) string {
 	if q.services == nil {
 		q.services = readServices()
 	}
-	if name := q.services[strconv.Itoa(int(port))+"/"+protocol]; name != "" {
-		return name
-	}
-	return strconv.Itoa(int(port))
+	number := strconv.Itoa(int(port))
+	return cmp.Or(q.services[number+"/"+protocol], number)
 }
 
 func readServices() map[string]string {

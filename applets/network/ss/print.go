@@ -53,10 +53,7 @@ func (q *query) print(sockets []netx.Socket) error {
 		}
 	}
 	if !q.noHeading {
-		headings := make([]string, len(columns))
-		for i, c := range columns {
-			headings[i] = c.heading
-		}
+		headings := slicesx.Map(columns, func(c column) string { return c.heading })
 		q.line(columns, headings)
 	}
 	for _, row := range rows {

@@ -9,6 +9,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"maps"
 	"net"
 	"net/http"
 	"net/http/cookiejar"
@@ -117,9 +118,7 @@ func (t *tool) request(u *url.URL, offset int64) (*http.Response, error) {
 	if offset > 0 {
 		r.Header.Set("Range", fmt.Sprintf("bytes=%d-", offset))
 	}
-	for name, values := range t.header {
-		r.Header[name] = values
-	}
+	maps.Copy(r.Header, t.header)
 	r.Host = cmp.Or(t.header.Get("Host"), r.Host)
 	response, err := t.client.Do(r)
 	if err != nil {

@@ -2,6 +2,7 @@ package kvctl
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -76,11 +77,7 @@ func change(file string, text []byte) ([]byte, error) {
 	if runtime.GOOS == "windows" {
 		editor = "notepad"
 	}
-	for _, name := range []string{"EDITOR", "VISUAL"} {
-		if value := os.Getenv(name); value != "" {
-			editor = value
-		}
-	}
+	editor = cmp.Or(os.Getenv("VISUAL"), os.Getenv("EDITOR"), editor)
 	cmd := exec.Command("/bin/sh", "-c", editor+` "$1"`, "sh", file) // it may have options
 	if runtime.GOOS == "windows" {
 		cmd = exec.Command("cmd", slices.Concat([]string{"/c"}, strings.Fields(editor), []string{file})...)

@@ -2,6 +2,7 @@ package kvctl
 
 import (
 	"context"
+	"slices"
 	"strings"
 
 	ucli "github.com/urfave/cli/v2"
@@ -64,12 +65,8 @@ func get(ctx context.Context, r *request) error {
 
 // streams says whether the answer can come in parts: all of a range, in order of the keys.
 func streams(flags *ucli.Context) bool {
-	for _, name := range []string{"limit", "order", "sort-by", "count-only", "min-create-rev", "max-create-rev", "min-mod-rev", "max-mod-rev"} {
-		if flags.IsSet(name) {
-			return false
-		}
-	}
-	return true
+	options := []string{"limit", "order", "sort-by", "count-only", "min-create-rev", "max-create-rev", "min-mod-rev", "max-mod-rev"}
+	return !slices.ContainsFunc(options, flags.IsSet)
 }
 
 // getOptions turns a command line of get into what the client library takes.

@@ -13,6 +13,7 @@ import (
 	clientv3 "go.etcd.io/etcd/client/v3"
 	"go.etcd.io/etcd/client/v3/concurrency"
 
+	"github.com/corebox-os/corebox/pkg/base/clock"
 	"github.com/corebox-os/corebox/pkg/base/tty"
 )
 
@@ -108,9 +109,6 @@ func confirmLock(ctx context.Context, session *concurrency.Session, mutex *concu
 			case <-ctx.Done():
 			}
 		}
-		select {
-		case <-time.After(ttl / 10):
-		case <-ctx.Done():
-		}
+		clock.Sleep(ctx, ttl/10)
 	}
 }

@@ -2,6 +2,7 @@ package kvctl
 
 import (
 	"os"
+	"slices"
 
 	ucli "github.com/urfave/cli/v2"
 
@@ -12,10 +13,8 @@ import (
 // asNodeOperator makes root an operator on a node that holds a replica of its cluster's store,
 // unless the command line or the environment says anything about the connection.
 func asNodeOperator(o *remote.Options, flags *ucli.Context) {
-	for _, name := range []string{"endpoints", "discovery-srv", "cert", "key", "cacert", "user", "auth-jwt-token"} {
-		if flags.IsSet(name) {
-			return
-		}
+	if slices.ContainsFunc([]string{"endpoints", "discovery-srv", "cert", "key", "cacert", "user", "auth-jwt-token"}, flags.IsSet) {
+		return
 	}
 	access := local.FindRoot().Access(local.OperatorFile)
 	if _, err := os.ReadFile(access.Cert); err == nil {

@@ -1,6 +1,7 @@
 package kvctl
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"slices"
@@ -40,9 +41,7 @@ func (r *request) eachIntactKey(ctx context.Context, prefix string, visit func(*
 		if err != nil {
 			return err
 		}
-		if s.revision == 0 {
-			s.revision = part.GetHeader().GetRevision()
-		}
+		s.revision = cmp.Or(s.revision, part.GetHeader().GetRevision())
 		for _, kv := range part.Kvs {
 			if err := visit(kv); err != nil {
 				return err
@@ -63,9 +62,7 @@ func (s *salvage) rest(ctx context.Context, from, end string) error {
 		if err != nil {
 			return err
 		}
-		if s.revision == 0 {
-			s.revision = part.GetHeader().GetRevision()
-		}
+		s.revision = cmp.Or(s.revision, part.GetHeader().GetRevision())
 		for keys := range slices.Chunk(part.Kvs, 64) {
 			if err := s.read(ctx, keys); err != nil {
 				return err

@@ -113,7 +113,7 @@ func (t *tool) parseOp(text string) (op clientv3.Op, err error) {
 		&ucli.Command{Name: "del", Flags: delFlags(), Action: take(func(flags *ucli.Context) (clientv3.Op, error) {
 			return delOp(flags, flags.Args().Slice())
 		})})
-	if wrong, ok := errors.AsType[*exitcode.Error](err); ok {
+	if _, ok := errors.AsType[*exitcode.Error](err); ok {
 		return op, err
 	}
 	if err != nil || !op.IsGet() && !op.IsPut() && !op.IsDelete() {

@@ -2,6 +2,7 @@ package kvctl
 
 import (
 	"bufio"
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -14,6 +15,7 @@ import (
 	clientv3 "go.etcd.io/etcd/client/v3"
 
 	"github.com/corebox-os/corebox/applets/node/kvctl/internal/line"
+	"github.com/corebox-os/corebox/pkg/base/slicesx"
 	"github.com/corebox-os/corebox/pkg/kv/exitcode"
 )
 
@@ -158,12 +160,7 @@ func (w *watcher) begin(ctx context.Context, flags *ucli.Context, args []string)
 }
 
 func variable(name string) string {
-	for _, name := range env(name) {
-		if value := os.Getenv(name); value != "" {
-			return value
-		}
-	}
-	return ""
+	return cmp.Or(slicesx.Map(env(name), os.Getenv)...)
 }
 
 // follow prints what changes, and runs the program for each event, until the server ends

@@ -27,7 +27,7 @@ func (r releaseCall) verify() error {
 	}
 	source := r.sourceOf(location)
 	// A URL has no root of its own to offer, and a named source is trusted before its copy.
-	if root == nil && isDirectory(source) && (isURL(location) || r.flags.IsSet("source")) {
+	if root == nil && cli.IsDirectory(source) && (isURL(location) || r.flags.IsSet("source")) {
 		root, err = release.FirstRoot(source)
 		if err != nil {
 			return err
@@ -61,7 +61,7 @@ func (r releaseCall) sourceOf(location string) string {
 		return r.flags.String("source")
 	}
 	_, errNoRepository := release.FirstRoot(r.repo.Dir)
-	isCopy := isURL(location) || (isDirectory(location) && !release.Inside(r.repo.Dir, location))
+	isCopy := isURL(location) || (cli.IsDirectory(location) && !release.Inside(r.repo.Dir, location))
 	if errNoRepository != nil || !isCopy {
 		return ""
 	}
@@ -73,7 +73,7 @@ func (r releaseCall) compare(mirror, source string, root []byte) (string, error)
 	if source == "" {
 		return "", nil
 	}
-	if !isURL(mirror) && !isDirectory(mirror) {
+	if !isURL(mirror) && !cli.IsDirectory(mirror) {
 		return "", cli.Usagef("cannot compare a bundle with --source")
 	}
 	err := release.Compare(r.flags.Context, mirror, source, root)
@@ -84,11 +84,6 @@ func (r releaseCall) compare(mirror, source string, root []byte) (string, error)
 }
 
 func isURL(location string) bool { return strings.Contains(location, "://") }
-
-func isDirectory(location string) bool {
-	info, err := os.Stat(location)
-	return err == nil && info.IsDir()
-}
 
 // trustedRoot is nil without --root. The file may be a publisher.json, which has the root in it.
 func (r releaseCall) trustedRoot() ([]byte, error) {

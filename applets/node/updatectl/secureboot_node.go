@@ -20,7 +20,7 @@ func withFirmware(use func(secureboot.Firmware, []secureboot.Program) error) err
 	if _, err := os.Stat("/usr/share/corebox/manifest"); err != nil {
 		return errors.New("cannot use Secure Boot here: this host is not a corebox node")
 	}
-	if !isDirectory(esp.Vars) {
+	if !cli.IsDirectory(esp.Vars) {
 		return errors.New("cannot use Secure Boot: this host did not boot with UEFI")
 	}
 	firmware, err := secureboot.ReadFirmware(os.DirFS(esp.Vars))

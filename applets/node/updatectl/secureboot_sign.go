@@ -115,7 +115,7 @@ func (r releaseCall) checkOutputs() (manifest.Manifest, error) {
 		if _, err := os.Lstat(disk); err == nil {
 			return none, cli.Cannot("write", disk, os.ErrExist)
 		}
-		if !isDirectory(filepath.Dir(disk)) {
+		if !cli.IsDirectory(filepath.Dir(disk)) {
 			return none, cli.Cannot("write", disk, os.ErrNotExist)
 		}
 	}
@@ -159,7 +159,7 @@ func (r releaseCall) obtain(ctx context.Context, dir string, published manifest.
 		image, err := payload.Describe(source)
 		return source, manifest.Release{Image: image}, err
 	}
-	if isDirectory(filepath.Join(source, "repository")) { // all files of a release
+	if cli.IsDirectory(filepath.Join(source, "repository")) { // all files of a release
 		source = filepath.Join(source, "repository")
 	}
 	root, err := r.trustedRoot()

@@ -1,6 +1,7 @@
 package test
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"io/fs"
@@ -22,9 +23,7 @@ type expression struct {
 
 func (e *expression) take() string {
 	if len(e.args) == 0 {
-		if e.err == nil {
-			e.err = errors.New("syntax error: missing argument")
-		}
+		e.err = cmp.Or(e.err, errors.New("syntax error: missing argument"))
 		return ""
 	}
 	arg := e.args[0]

@@ -95,7 +95,7 @@ func qualify(name, hosts string) string {
 	for line := range strings.Lines(hosts) {
 		line, _, _ = strings.Cut(line, "#")
 		f := strings.Fields(line)
-		if slices.ContainsFunc(f[min(1, len(f)):], func(alias string) bool { return alias == name && strings.Contains(f[1], ".") }) {
+		if len(f) > 1 && slices.Contains(f[1:], name) && strings.Contains(f[1], ".") {
 			return f[1]
 		}
 	}

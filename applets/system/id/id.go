@@ -34,12 +34,7 @@ func Main(c *cli.Call) error {
 	if err != nil {
 		return err
 	}
-	chosen := 0
-	for _, option := range []bool{onlyUser, onlyGroup, allGroups} {
-		if option {
-			chosen++
-		}
-	}
+	chosen := slicesx.Count([]bool{onlyUser, onlyGroup, allGroups}, func(option bool) bool { return option })
 	switch {
 	case chosen > 1:
 		return cli.ExitWith(cli.ExitFailure, errors.New("use only one of -u, -g and -G"))

@@ -1,7 +1,6 @@
 package sysext
 
 import (
-	"encoding/json"
 	"errors"
 	"fmt"
 	"io/fs"
@@ -11,7 +10,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/corebox-os/corebox/pkg/base/atomicfile"
+	"github.com/corebox-os/corebox/pkg/base/jsonfile"
 )
 
 // linksFile lists the links into aside that may exist. systemd-sysext.service has a condition on it.
@@ -35,11 +34,7 @@ func updateLinks() error {
 		findLinks(aside+name, dir, wanted)
 	}
 	var earlier []string
-	text, err := os.ReadFile(linksFile)
-	if err == nil {
-		err = json.Unmarshal(text, &earlier)
-	}
-	if !errors.Is(err, fs.ErrNotExist) {
+	if err := jsonfile.Read(linksFile, &earlier); !errors.Is(err, fs.ErrNotExist) {
 		warn(err)
 	}
 	for _, name := range earlier {
@@ -51,8 +46,7 @@ func updateLinks() error {
 		return os.RemoveAll(linksFile)
 	}
 	// The list comes FIRST, so that a power cut leaves no link that it lacks.
-	text, _ = json.Marshal(slices.Sorted(maps.Keys(wanted))) // strings always marshal
-	if err := atomicfile.Write(linksFile, text, 0o644); err != nil {
+	if err := jsonfile.Write(linksFile, slices.Sorted(maps.Keys(wanted)), 0o644); err != nil {
 		return fmt.Errorf("cannot link the extensions' files into /opt and /usr/local: %w", err)
 	}
 	for name, target := range wanted {

@@ -14,7 +14,7 @@ import (
 // operands compares what was named: two files, two folders, or a file with the one of
 // its name in a folder.
 func (r *run) operands(from, to string) {
-	dirA, dirB := isDir(from), isDir(to)
+	dirA, dirB := cli.IsDirectory(from), cli.IsDirectory(to)
 	switch {
 	case dirA && dirB:
 		r.folders(from, to)
@@ -27,11 +27,6 @@ func (r *run) operands(from, to string) {
 	}
 }
 
-func isDir(name string) bool {
-	info, err := os.Stat(name)
-	return err == nil && info.IsDir()
-}
-
 // folders compares the files that two folders hold.
 func (r *run) folders(a, b string) {
 	namesA, namesB := r.names(a), r.names(b)
@@ -41,7 +36,7 @@ func (r *run) folders(a, b string) {
 		from, to := strings.TrimSuffix(a, "/")+"/"+name, strings.TrimSuffix(b, "/")+"/"+name
 		_, inA := slices.BinarySearch(namesA, name)
 		_, inB := slices.BinarySearch(namesB, name)
-		dirA, dirB := isDir(from), isDir(to)
+		dirA, dirB := cli.IsDirectory(from), cli.IsDirectory(to)
 		switch {
 		case !inA && !(r.absent && !dirB):
 			r.only(b, name)

@@ -35,7 +35,7 @@ func (n Node) answers(client project.Member, name string) (all []answer) {
 			if hasSuffix != isQualified {
 				continue
 			}
-			servers := n.where(func(m project.Member) bool { return !m.IsAbsent && !m.IsBrief && hasName(m, e.Network, short) })
+			servers := slicesx.Filter(n, func(m project.Member) bool { return !m.IsAbsent && !m.IsBrief && hasName(m, e.Network, short) })
 			if len(servers) > 0 {
 				all = append(all, answer{e.Network, servers})
 			}
@@ -77,14 +77,10 @@ func (n Node) reach(network string) (rank int) {
 	return rank
 }
 
-func (n Node) where(selects func(project.Member) bool) (some Node) {
-	return slicesx.Filter(n, selects)
-}
-
 // peersOf returns the other members that share a network with a client, whether they run or not.
 func (n Node) peersOf(client project.Member) Node {
 	endpoints := n.endpointsOf(client)
-	return n.where(func(m project.Member) bool { return !isSame(m, client) && sharedNetwork(m, endpoints) != "" })
+	return slicesx.Filter(n, func(m project.Member) bool { return !isSame(m, client) && sharedNetwork(m, endpoints) != "" })
 }
 
 // expectsOwn reports whether a name means a service of the client's own application.
@@ -145,7 +141,7 @@ func (n Node) Answer(q project.MemberQuery) Node {
 			reached = append(reached, m.Endpoints...)
 		}
 	}
-	members := n.where(func(m project.Member) bool {
+	members := slicesx.Filter(n, func(m project.Member) bool {
 		return sharedNetwork(project.Member{Endpoints: n.endpointsOf(m)}, reached) != ""
 	})
 	known := slices.Clone(q.Names)

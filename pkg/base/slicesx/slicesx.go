@@ -53,3 +53,13 @@ func AppendNew[S ~[]E, E comparable](all S, values ...E) S {
 	}
 	return all
 }
+
+// Count returns how many elements match.
+func Count[E any](all []E, matches func(E) bool) (count int) {
+	for _, e := range all {
+		if matches(e) {
+			count++
+		}
+	}
+	return count
+}

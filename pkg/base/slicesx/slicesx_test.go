@@ -24,6 +24,10 @@ func TestAResultWithoutElementsIsNil(t *testing.T) {
 	require.Nil(t, Filter([]int{1}, isEven))
 }
 
+func TestCountCountsEachMatch(t *testing.T) {
+	require.Equal(t, 2, Count([]int{2, 1, 2}, isEven))
+}
+
 func TestFilterLeavesItsInput(t *testing.T) {
 	all := []int{1, 2}
 	Filter(all, isEven)[0] = 4

@@ -23,7 +23,6 @@ const (
 	Home       = "\x1b[H"
 	ClearRest  = "\x1b[J" // of the screen
 	ClearLine  = "\x1b[K" // from the cursor
-	Clear      = Home + ClearRest
 	ClearAll   = "\x1b[2J"
 	ClearSaved = "\x1b[3J" // lines that scrolled away
 	Reverse    = "\x1b[7m"

@@ -112,21 +112,8 @@ func (sh *Shell) fail(name string, err error) int {
 
 // letters takes a builtin's options, which are single letters without arguments.
 func letters(args []string, known string) (map[rune]bool, []string, error) {
-	flags := map[rune]bool{}
-	for len(args) > 0 && len(args[0]) > 1 && args[0][0] == '-' {
-		word := args[0][1:]
-		args = args[1:]
-		if word == "-" {
-			break
-		}
-		for _, letter := range word {
-			if !strings.ContainsRune(known, letter) {
-				return nil, nil, fmt.Errorf("unknown option -%c; see 'help'", letter)
-			}
-			flags[letter] = true
-		}
-	}
-	return flags, args, nil
+	flags, _, rest, err := lettersWithValues(args, known, "")
+	return flags, rest, err
 }
 
 // number reads the one operand of exit, return, break and shift.

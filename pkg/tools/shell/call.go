@@ -319,13 +319,7 @@ func executable(path string) error {
 
 // programs lists what can be called by name, for completion and suggestions.
 func (sh *Shell) programs() []string {
-	names := builtinNames()
-	for name := range sh.funcs {
-		names = append(names, name)
-	}
-	for name := range sh.alias {
-		names = append(names, name)
-	}
+	names := slices.Concat(builtinNames(), sortedKeys(sh.funcs), sortedKeys(sh.alias))
 	for _, dir := range filepath.SplitList(sh.value("PATH")) {
 		entries, _ := os.ReadDir(dir)
 		for _, entry := range entries {

@@ -31,7 +31,6 @@ type job struct {
 	stopped   bool
 	listed    atomic.Bool // by a subshell, after its end
 	noHangUp  bool        // after disown -h
-	shown     bool        // its end was told to the person
 }
 
 func (j *job) last() *process { return j.processes[len(j.processes)-1] }

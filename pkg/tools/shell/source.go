@@ -1,6 +1,7 @@
 package shell
 
 import (
+	"bytes"
 	"errors"
 	"io"
 	"os"
@@ -110,11 +111,8 @@ func (in lineInput) Read(p []byte) (int, error) {
 		if err != nil || n == 0 {
 			return 0, io.EOF
 		}
-		for i, b := range p[:n] {
-			if b == '\n' {
-				n = i + 1
-				break
-			}
+		if i := bytes.IndexByte(p[:n], '\n'); i >= 0 {
+			n = i + 1
 		}
 		unix.Seek(f.fd, place+int64(n), io.SeekStart)
 		return n, nil

@@ -21,6 +21,7 @@ import (
 	"github.com/corebox-os/corebox/pkg/app/reconcile/observe"
 	"github.com/corebox-os/corebox/pkg/app/reconcile/spec"
 	"github.com/corebox-os/corebox/pkg/app/reconcile/state"
+	"github.com/corebox-os/corebox/pkg/base/slicesx"
 )
 
 // This file chooses how a service that inherits its backups is saved, by the servers that run in it.
@@ -186,10 +187,7 @@ func (b *backup) serversIn(l locate.Location) []*database.Server {
 	if b.db.isOnlyDump {
 		return nil
 	}
-	targets := []string{}
-	for _, other := range b.capture.data {
-		targets = append(targets, other.Target)
-	}
+	targets := slicesx.Map(b.capture.data, func(l locate.Location) string { return l.Target })
 	return state.Without(b.db.servers, func(s *database.Server) bool {
 		return !s.HasDumps() || spec.Innermost(slices.Values(targets), s.Dir) != l.Target
 	})

@@ -66,8 +66,6 @@ type Rollouts interface {
 	Follow(ctx context.Context, name string, revision int) error
 	// AwaitRollout returns when a rollout has settled. It calls changed with each state, and lost whenever it has to reconnect.
 	AwaitRollout(ctx context.Context, name string, revision int, changed func(rollout.Status), lost func(error)) (rollout.Status, error)
-	// Resume follows the latest revision of a group unless that has settled, and then has the nodes start what does not run.
-	Resume(ctx context.Context, name string) error
 	// WarnOfNodes prints what is broken on a group's nodes.
 	WarnOfNodes(ctx context.Context, name string)
 }

@@ -46,7 +46,7 @@ func (f facts) describeWait(v project.Vitals, words advice.Words, replacesData b
 		text = "is still " + state
 	}
 	canGoBack := !replacesData && f.Goal().Number != f.Stable.Number && len(f.Stable.Services) > 0
-	if slices.ContainsFunc(f.Goal().Routes, func(route project.Route) bool { return route.Service == v.Service && canGoBack }) {
+	if canGoBack && slices.ContainsFunc(f.Goal().Routes, func(route project.Route) bool { return route.Service == v.Service }) {
 		return text + "; to give up, press Ctrl-C and run " + words.Quote("rollback", f.Name, strconv.Itoa(f.Stable.Number))
 	}
 	return text

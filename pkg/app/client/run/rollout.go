@@ -352,10 +352,7 @@ func describeMember(m rollout.Member) string {
 		if m.Down {
 			return "has revision " + held + ", and is down"
 		}
-		if m.Reason != "" {
-			return m.Reason
-		}
-		return "has revision " + held
+		return cmp.Or(m.Reason, "has revision "+held)
 	case rollout.HeldBack:
 		return "held back"
 	case rollout.Applying:

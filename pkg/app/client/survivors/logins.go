@@ -3,6 +3,7 @@
 package survivors
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"slices"
@@ -69,9 +70,7 @@ func Guess(addresses []string, host string) string {
 	if at := slices.IndexFunc(addresses, IsSSH); at >= 0 {
 		target, _ = openssh.Parse(addresses[at]) // a context has only valid addresses
 	}
-	if target.User == "" {
-		target.User = "core" // ssh's config may name the user only for the lost host
-	}
+	target.User = cmp.Or(target.User, "core") // ssh's config may name the user only for the lost host
 	target.Host = host
 	return target.String()
 }

@@ -1,6 +1,7 @@
 package ingress
 
 import (
+	"cmp"
 	"context"
 	"crypto/hmac"
 	"crypto/sha256"
@@ -98,9 +99,7 @@ func (p *proxy) hashSecret(name string, found map[string]string) (string, error)
 	if err != nil {
 		return "", finding.Finding{Cause: "cannot use its secret: " + err.Error(), Remedy: replaceSecret(name)}
 	}
-	if found[password] == "" {
-		found[password] = p.secretHashes[password]
-	}
+	found[password] = cmp.Or(found[password], p.secretHashes[password])
 	if found[password] == "" {
 		hash, _ := bcrypt.GenerateFromPassword([]byte(password), bcrypt.DefaultCost) // it is short enough
 		found[password] = string(hash)

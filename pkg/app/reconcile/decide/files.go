@@ -1,13 +1,12 @@
 package decide
 
 import (
-	"fmt"
 	"path"
 	"slices"
-	"strings"
 
 	"github.com/corebox-os/corebox/pkg/app/reconcile/spec"
 	"github.com/corebox-os/corebox/pkg/app/reconcile/state"
+	"github.com/corebox-os/corebox/pkg/base/series"
 	"github.com/corebox-os/corebox/pkg/base/slicesx"
 	"github.com/corebox-os/corebox/pkg/model/project"
 )
@@ -140,9 +139,5 @@ func (g *fileGuard) noteCeded() {
 
 func describeFiles(names []string) string {
 	const most = 3
-	shown := slicesx.Map(names[:min(len(names), most)], spec.DescribeShipped)
-	if len(names) > most {
-		return fmt.Sprintf("%s and %d more", strings.Join(shown, ", "), len(names)-most)
-	}
-	return strings.Join(shown, ", ")
+	return series.Brief(slicesx.Map(names, spec.DescribeShipped), most, ", ")
 }

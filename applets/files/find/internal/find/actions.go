@@ -9,6 +9,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"github.com/corebox-os/corebox/pkg/base/slicesx"
 	"github.com/corebox-os/corebox/pkg/tools/batch"
 	"github.com/corebox-os/corebox/pkg/tools/tree"
 )
@@ -64,10 +65,7 @@ func (p *parser) executes(inDirectory, asks bool) primary {
 			if inDirectory {
 				shown = "./" + name(f)
 			}
-			argv := make([]string, len(command))
-			for i, word := range command {
-				argv[i] = strings.ReplaceAll(word, "{}", shown)
-			}
+			argv := slicesx.Map(command, func(word string) string { return strings.ReplaceAll(word, "{}", shown) })
 			if asks && !p.Ask("run %s", strings.Join(argv, " ")) {
 				return false
 			}

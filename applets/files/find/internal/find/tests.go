@@ -118,7 +118,7 @@ func (p *parser) kind(of func(*tree.File) uint32) func(string) (test, error) {
 		}
 		return func(f *tree.File) bool {
 			found := of(f)
-			return slices.ContainsFunc(kinds, func(kind uint32) bool { return kind == found })
+			return slices.Contains(kinds, found)
 		}, nil
 	}
 }

@@ -74,8 +74,7 @@ func hexMembers(value any) any {
 		m.Members = append(m.Members, hexMember(one))
 	}
 	if added, ok := value.(*pb.MemberAddResponse); ok {
-		one := hexMember(added.GetMember())
-		m.Member = &one
+		m.Member = new(hexMember(added.GetMember()))
 	}
 	return m
 }

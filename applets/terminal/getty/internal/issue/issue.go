@@ -4,6 +4,7 @@ package issue
 
 import (
 	"io/fs"
+	"maps"
 	"path"
 	"slices"
 	"strings"
@@ -28,12 +29,7 @@ func Read(root fs.FS) string {
 			files[path.Base(file)] = file
 		}
 	}
-	names := []string{}
-	for name := range files {
-		names = append(names, name)
-	}
-	slices.Sort(names)
-	for _, name := range names {
+	for _, name := range slices.Sorted(maps.Keys(files)) {
 		more, _ := fs.ReadFile(root, files[name])
 		text = append(text, more...)
 	}

@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/corebox-os/corebox/pkg/base/slicesx"
 	"github.com/corebox-os/corebox/pkg/model/project"
 )
 
@@ -46,7 +47,7 @@ func Translate(routes []Route) (s Settings) {
 	}
 	for _, r := range redirects {
 		if len(served) > 0 && r.Redirect == served[0].Host {
-			s.Redirected = appendNew(s.Redirected, r.Host)
+			s.Redirected = slicesx.AppendNew(s.Redirected, r.Host)
 		} else {
 			s.omit("redirect of " + r.Host)
 		}
@@ -109,7 +110,7 @@ func (s *Settings) tidy(served, redirects []Route) {
 	}
 }
 
-func (s *Settings) omit(name string) { s.Omitted = appendNew(s.Omitted, name) }
+func (s *Settings) omit(name string) { s.Omitted = slicesx.AppendNew(s.Omitted, name) }
 
 // Lines returns the settings as YAML, indented for a service of a Compose file. It returns none without Sites.
 func (s Settings) Lines() []string {
@@ -151,11 +152,4 @@ func quoted(values []string) string {
 
 func filter[T any](all []T, keeps func(T) bool) []T {
 	return slices.DeleteFunc(slices.Clone(all), func(value T) bool { return !keeps(value) })
-}
-
-func appendNew(all []string, value string) []string {
-	if slices.Contains(all, value) {
-		return all
-	}
-	return append(all, value)
 }
