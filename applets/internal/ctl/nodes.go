@@ -17,6 +17,7 @@ import (
 	"github.com/corebox-os/corebox/pkg/cluster/registry"
 	"github.com/corebox-os/corebox/pkg/control/rollout"
 	"github.com/corebox-os/corebox/pkg/model/errcode"
+	"github.com/corebox-os/corebox/pkg/model/layout"
 )
 
 // Targets returns the way to the nodes, and those that the options choose. It needs no quorum.

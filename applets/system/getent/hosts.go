@@ -5,6 +5,8 @@ import (
 	"net"
 	"slices"
 	"strings"
+
+	"github.com/corebox-os/corebox/pkg/base/slicesx"
 )
 
 // lookupHost returns the lines for a name or an address, from /etc/hosts or else from DNS.
@@ -60,8 +62,5 @@ func resolve(key string, isAddress bool) (entries []entry) {
 		return nil
 	}
 	addresses, _ := net.LookupHost(key)
-	for _, address := range addresses {
-		entries = append(entries, hostEntry(address, key))
-	}
-	return entries
+	return slicesx.Map(addresses, func(address string) entry { return hostEntry(address, key) })
 }

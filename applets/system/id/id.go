@@ -160,12 +160,6 @@ func Groups(c *cli.Call) error {
 		if name != "" {
 			fmt.Fprint(c.Out, name, " : ")
 		}
-		for i, gid := range p.groups {
-			if i > 0 {
-				fmt.Fprint(c.Out, " ")
-			}
-			fmt.Fprint(c.Out, names.Group(gid))
-		}
-		fmt.Fprintln(c.Out)
+		fmt.Fprintln(c.Out, strings.Join(slicesx.Map(p.groups, names.Group), " "))
 	})
 }

@@ -3,6 +3,7 @@
 package modprobe
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"io/fs"
@@ -71,9 +72,7 @@ func (p *options) open() (*kmod.Modules, error) {
 	if err != nil {
 		return nil, err
 	}
-	if p.release != "" {
-		release = p.release
-	}
+	release = cmp.Or(p.release, release)
 	if len(p.config) == 0 {
 		p.config = kmod.ConfigDirs()
 	}

@@ -53,7 +53,6 @@ type ApplyRequest struct {
 	KeepGoing   bool // after a group has failed, the others are still rolled out, but none is deleted
 	NoWait      bool
 	NoBackup    bool
-	KeepsDrift  bool // it is only reported
 	SkipsFailed bool // a config whose rollout has halted is not tried again, and counts as failed
 }
 

@@ -198,7 +198,6 @@ func (a *DirectoryChange) repairDrift(ctx context.Context, c *course) {
 	report := a.findDrift(ctx)
 	for _, group := range a.result.Drifted {
 		switch {
-		case a.request.KeepsDrift:
 		case !report.IsRepairable(group):
 			a.sayf("%s: not repaired, because those nodes are held back", group)
 		case !a.statusOf(ctx, group).Settled():
