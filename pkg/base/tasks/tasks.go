@@ -40,3 +40,12 @@ func (g *Group) Close() {
 	g.mu.Unlock()
 	g.ended.Wait()
 }
+
+// Wake signals a task that waits on a channel, and never blocks. With a buffer of one, the
+// signals that arrive while the task is busy count as one.
+func Wake(task chan<- struct{}) {
+	select {
+	case task <- struct{}{}:
+	default:
+	}
+}
