@@ -7,6 +7,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/corebox-os/corebox/pkg/base/lists"
 	"github.com/corebox-os/corebox/pkg/boot/internal/dhcp"
 	"github.com/corebox-os/corebox/pkg/boot/internal/download"
 	"github.com/corebox-os/corebox/pkg/disk/live"
@@ -60,10 +61,7 @@ func (l *liveBoot) turnCardsOff() {
 
 // downloadOnAnyCard tries the cards that have a link in turn. A nil directory comes from DHCP.
 func (l *liveBoot) downloadOnAnyCard(directory *live.URL) error {
-	var files []*download.File
-	for _, f := range l.files() {
-		files = append(files, &download.File{Name: f.name(), Size: f.size, To: f})
-	}
+	files := lists.Map(l.files(), func(f liveFile) *download.File { return &download.File{Name: f.name(), Size: f.size, To: f} })
 	progressed, told := time.Now(), time.Now()
 	for {
 		cards, err := connectedCards(parameter(live.CardParameter))

@@ -1,6 +1,7 @@
 package boot
 
 import (
+	"cmp"
 	"os"
 	"os/exec"
 	"syscall"
@@ -38,9 +39,6 @@ func command(program string, argv ...string) *exec.Cmd {
 
 // environment is what remains of the kernel's, which holds words of its command line too.
 func environment() []string {
-	term := os.Getenv("TERM")
-	if term == "" {
-		term = "linux"
-	}
+	term := cmp.Or(os.Getenv("TERM"), "linux")
 	return []string{"HOME=/", "TERM=" + term}
 }

@@ -6,6 +6,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/corebox-os/corebox/pkg/base/lists"
 	"github.com/corebox-os/corebox/pkg/disk/gpt"
 	"github.com/corebox-os/corebox/pkg/disk/owndisk"
 	"github.com/corebox-os/corebox/pkg/disk/verity"
@@ -26,21 +27,21 @@ const (
 // error, retry says whether to go on waiting.
 func choose(disks []candidate, root verity.Hash, loader gpt.GUID, waited time.Duration) (s slot, retry bool, err error) {
 	early := waited <= otherDiskWait
-	homes := filter(disks, func(d candidate) bool { return d.has(loader) })
+	homes := lists.Filter(disks, func(d candidate) bool { return d.has(loader) })
 	if loader != (gpt.GUID{}) && len(homes) == 0 {
 		return s, waited <= bootDiskWait, fmt.Errorf("%w: no disk has a partition %v; %s", errNoHome, loader, describe(disks))
 	}
-	homes = filter(homes, candidate.hasState)
+	homes = lists.Filter(homes, candidate.hasState)
 	if len(homes) == 0 { // there is no bootloader, or that of another system
 		data, _ := root.Partitions()
-		homes = filter(disks, func(d candidate) bool { return d.has(data) })
+		homes = lists.Filter(disks, func(d candidate) bool { return d.has(data) })
 	}
 	if len(homes) == 0 {
 		noDiskYet := len(disks) == 0 && waited <= bootDiskWait
 		s, err = find(disks, root)
 		return s, early || noDiskYet, err
 	}
-	possible := distinct(filter(homes, func(d candidate) bool { return d.trace == owndisk.Possible }))
+	possible := distinct(lists.Filter(homes, func(d candidate) bool { return d.trace == owndisk.Possible }))
 	var doubt error
 	switch {
 	case len(possible) == 0:
@@ -57,10 +58,6 @@ func choose(disks []candidate, root verity.Hash, loader gpt.GUID, waited time.Du
 	return s, err != nil && early, err
 }
 
-func filter(disks []candidate, keep func(candidate) bool) []candidate {
-	return slices.DeleteFunc(slices.Clone(disks), func(d candidate) bool { return !keep(d) })
-}
-
 // distinct leaves one path to a disk that has several, as in a SAN.
 func distinct(disks []candidate) (kept []candidate) {
 	for _, d := range disks {
@@ -73,9 +70,6 @@ func distinct(disks []candidate) (kept []candidate) {
 }
 
 func paths(disks []candidate) string {
-	var all []string
-	for _, d := range disks {
-		all = append(all, d.path)
-	}
+	all := lists.Map(disks, func(d candidate) string { return d.path })
 	return strings.Join(all, " and ")
 }

@@ -56,7 +56,7 @@ func (i *installation) run(c *cli.Call, applets cli.Table) error {
 	if err != nil {
 		return err
 	}
-	if err := source.Write(target.Path, false, say); err != nil {
+	if err := source.Write(target.Path, say); err != nil {
 		return err
 	}
 	if partner != "" {

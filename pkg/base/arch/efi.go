@@ -3,6 +3,8 @@ package arch
 import (
 	"encoding/binary"
 	"io"
+
+	"github.com/corebox-os/corebox/pkg/base/lists"
 )
 
 // OfEFI returns the architecture of an EFI program, such as a bootloader or a kernel. It is
@@ -25,10 +27,5 @@ func OfEFI(program io.ReaderAt) (Arch, bool) {
 	if err != nil || string(pe.Magic[:]) != "PE\x00\x00" {
 		return "", false
 	}
-	for _, a := range All() {
-		if a.names().peMachine == pe.Machine {
-			return a, true
-		}
-	}
-	return "", false
+	return lists.Find(All(), func(a Arch) bool { return a.names().peMachine == pe.Machine })
 }

@@ -5,6 +5,8 @@ package cadence
 import (
 	"context"
 	"time"
+
+	"github.com/corebox-os/corebox/pkg/base/clock"
 )
 
 // origin differs between processes, so the nodes of a cluster do not act in step.
@@ -21,10 +23,5 @@ func Next(period time.Duration) <-chan time.Time { return time.After(Until(perio
 
 // Wait returns true at that time, or false if ctx ends first.
 func Wait(ctx context.Context, period time.Duration) bool {
-	select {
-	case <-ctx.Done():
-		return false
-	case <-Next(period):
-		return true
-	}
+	return clock.Sleep(ctx, Until(period))
 }

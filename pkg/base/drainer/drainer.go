@@ -21,6 +21,8 @@ import (
 	"path/filepath"
 	"syscall"
 	"time"
+
+	"github.com/corebox-os/corebox/pkg/base/clock"
 )
 
 // Socket is served by noded, to root only.
@@ -151,12 +153,10 @@ func (c Client) withdraw(ctx context.Context, path string) error {
 	if err != nil {
 		return err
 	}
-	select {
-	case <-time.After(wait.Remaining):
-		return nil
-	case <-ctx.Done():
+	if !clock.Sleep(ctx, wait.Remaining) {
 		return fmt.Errorf("cannot wait %v for the clients of the withdrawn services: %w", wait.Remaining.Round(time.Second), ctx.Err())
 	}
+	return nil
 }
 
 func post[T []Result | Scope | Wait | *Refusal | bool | string](ctx context.Context, c Client, path string, timeout time.Duration) (reply T, err error) {

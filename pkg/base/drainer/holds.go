@@ -2,7 +2,6 @@ package drainer
 
 import (
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"io/fs"
@@ -12,6 +11,8 @@ import (
 	"time"
 
 	"github.com/corebox-os/corebox/pkg/base/atomicfile"
+	"github.com/corebox-os/corebox/pkg/base/clock"
+	"github.com/corebox-os/corebox/pkg/base/jsonfile"
 )
 
 // A Holder is a reason to keep healthy services out of the store. Each has a file, so its hold
@@ -53,12 +54,12 @@ func (s Scope) With(other Scope) Scope {
 
 // Held returns what a holder holds, and false if it has no file. A damaged file holds everything.
 func (c Client) Held(h Holder) (Scope, bool) {
-	text, err := os.ReadFile(c.file(h))
+	var s Scope
+	err := jsonfile.Read(c.file(h), &s)
 	if errors.Is(err, fs.ErrNotExist) {
 		return Scope{}, false
 	}
-	var s Scope
-	if err != nil || json.Unmarshal(text, &s) != nil {
+	if err != nil {
 		return Scope{All: true}, true
 	}
 	return s, true
@@ -90,11 +91,7 @@ func (c Client) Drain(ctx context.Context, h Holder, s Scope) error {
 		return nil
 	}
 	held, _ := c.Held(h)
-	text, err := json.Marshal(held.With(s))
-	if err != nil {
-		return err
-	}
-	if err := atomicfile.Write(c.file(h), text, 0o644); err != nil {
+	if err := jsonfile.Write(c.file(h), held.With(s), 0o644); err != nil {
 		return fmt.Errorf("cannot drain the node: %w", err)
 	}
 	if s.Locks {
@@ -120,9 +117,7 @@ func (c Client) awaitHandOver(ctx context.Context) error {
 		if err != nil || !wait.HandingOver {
 			return err
 		}
-		select {
-		case <-time.After(250 * time.Millisecond):
-		case <-ctx.Done():
+		if !clock.Sleep(ctx, 250*time.Millisecond) {
 			return fmt.Errorf("cannot hand this node's locks over: %w", ctx.Err())
 		}
 	}

@@ -5,11 +5,11 @@ package dropin
 import (
 	"errors"
 	"io/fs"
-	"maps"
 	"os"
 	"path/filepath"
-	"slices"
 	"strings"
+
+	"github.com/corebox-os/corebox/pkg/base/lists"
 )
 
 // Files returns the files in dirs that end in .conf, sorted by their names. The first
@@ -31,9 +31,5 @@ func Files(dirs []string) ([]string, error) {
 			}
 		}
 	}
-	var sorted []string
-	for _, name := range slices.Sorted(maps.Keys(paths)) {
-		sorted = append(sorted, paths[name])
-	}
-	return sorted, nil
+	return lists.InKeyOrder(paths), nil
 }

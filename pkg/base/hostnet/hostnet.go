@@ -9,6 +9,8 @@ import (
 	"fmt"
 	"net/netip"
 	"slices"
+
+	"github.com/corebox-os/corebox/pkg/base/lists"
 )
 
 // A Network is what a node has, and what it must reach. It leaves out the bridges that boxd has
@@ -71,11 +73,8 @@ func (n *Network) vitals() (all []vital) {
 }
 
 // Vital returns the addresses that a subnet must avoid, each as a prefix of its full length.
-func (n *Network) Vital() (all []netip.Prefix) {
-	for _, v := range n.vitals() {
-		all = append(all, netip.PrefixFrom(v.address, v.address.BitLen()))
-	}
-	return all
+func (n *Network) Vital() []netip.Prefix {
+	return lists.Map(n.vitals(), func(v vital) netip.Prefix { return netip.PrefixFrom(v.address, v.address.BitLen()) })
 }
 
 // A Bridge is a subnet in which the node is about to get an address.

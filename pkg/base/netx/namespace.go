@@ -10,6 +10,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"github.com/corebox-os/corebox/pkg/base/lists"
 	"github.com/corebox-os/corebox/pkg/base/thread"
 )
 
@@ -29,11 +30,7 @@ func Namespaces() ([]string, error) {
 	if errors.Is(err, os.ErrNotExist) {
 		return nil, nil
 	}
-	var names []string
-	for _, entry := range entries {
-		names = append(names, entry.Name())
-	}
-	return names, err
+	return lists.Map(entries, os.DirEntry.Name), err
 }
 
 // AddNamespace makes a network namespace that lasts until DeleteNamespace. The calling

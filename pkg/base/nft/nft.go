@@ -13,6 +13,8 @@ import (
 	"github.com/google/nftables"
 	"github.com/google/nftables/expr"
 	"github.com/mdlayher/netlink"
+
+	"github.com/corebox-os/corebox/pkg/base/lists"
 )
 
 // Connect returns a connection whose transactions may have thousands of rules. Without an option that names a
@@ -109,11 +111,8 @@ func (w Writer) AddElements(set *nftables.Set, elements []nftables.SetElement) e
 }
 
 // Ports returns the elements of a set of the type nftables.TypeInetService.
-func Ports(numbers ...uint16) (elements []nftables.SetElement) {
-	for _, number := range numbers {
-		elements = append(elements, nftables.SetElement{Key: Port(number)})
-	}
-	return elements
+func Ports(numbers ...uint16) []nftables.SetElement {
+	return lists.Map(numbers, func(number uint16) nftables.SetElement { return nftables.SetElement{Key: Port(number)} })
 }
 
 // AddressType returns the type of a set of addresses.

@@ -14,6 +14,8 @@ import (
 	"time"
 
 	"github.com/minio/minio-go/v7"
+
+	"github.com/corebox-os/corebox/pkg/base/clock"
 )
 
 // A Site is a bucket that is read over HTTP.
@@ -93,10 +95,8 @@ func (s Site) write(ctx context.Context, name string, data []byte, options minio
 		if !isThrottled || retries == 0 {
 			return err
 		}
-		select {
-		case <-ctx.Done():
+		if !clock.Sleep(ctx, time.Second) {
 			return err
-		case <-time.After(time.Second):
 		}
 	}
 }

@@ -9,6 +9,8 @@ import (
 	"time"
 
 	"golang.org/x/sys/unix"
+
+	"github.com/corebox-os/corebox/pkg/base/clock"
 )
 
 // pause limits the cost of a program that changes its own tables all the time, and the pace of a
@@ -45,10 +47,8 @@ func Watch(ctx context.Context, socket *os.File, quiet time.Duration, check func
 	defer stop()
 	for {
 		done := check()
-		select {
-		case <-ctx.Done():
+		if !clock.Sleep(ctx, pause) {
 			return nil
-		case <-time.After(pause):
 		}
 		if !done {
 			continue

@@ -39,9 +39,7 @@ func (a *API) createContainer(w http.ResponseWriter, r *http.Request) error {
 	}
 	if len(body.MacAddress) > 0 {
 		ask.HostConfig = cmp.Or(ask.HostConfig, &container.HostConfig{})
-		if ask.NetworkingConfig == nil {
-			ask.NetworkingConfig = &network.NetworkingConfig{}
-		}
+		ask.NetworkingConfig = cmp.Or(ask.NetworkingConfig, &network.NetworkingConfig{})
 		first := cmp.Or(string(ask.HostConfig.NetworkMode), network.NetworkDefault)
 		if n, err := a.Engine.Networks.Find(first); err == nil && ask.NetworkingConfig.EndpointsConfig[n.Name] != nil { // the mode may be its ID
 			first = n.Name
@@ -148,8 +146,7 @@ func halt(r *http.Request) (how engine.Halt, err error) {
 		if err != nil {
 			return how, invalid("invalid number of seconds %q", text)
 		}
-		wait := time.Duration(n) * time.Second
-		how.Wait = &wait
+		how.Wait = new(time.Duration(n) * time.Second)
 	}
 	if r.FormValue("signal") != "" {
 		how.Signal, err = signal(r)

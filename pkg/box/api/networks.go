@@ -1,6 +1,7 @@
 package api
 
 import (
+	"maps"
 	"net/http"
 	"slices"
 	"strings"
@@ -74,9 +75,7 @@ func (a *API) createNetwork(w http.ResponseWriter, r *http.Request) error {
 
 func (a *API) tellNetwork(action events.Action, n *network.Network, more map[string]string) {
 	attributes := map[string]string{"name": n.Name, "type": n.Driver}
-	for key, value := range more {
-		attributes[key] = value
-	}
+	maps.Copy(attributes, more)
 	a.Engine.Events.Tell(events.NetworkEventType, action, n.ID, attributes)
 }
 

@@ -22,8 +22,7 @@ func refusal(err error) error {
 	if errors.Is(err, signature.ErrRefused) {
 		return errdefs.ErrPermissionDenied.WithMessage(err.Error())
 	}
-	var answer *transport.Error
-	if errors.As(err, &answer) {
+	if answer, ok := errors.AsType[*transport.Error](err); ok {
 		switch answer.StatusCode {
 		case http.StatusUnauthorized, http.StatusForbidden, http.StatusNotFound: // many say the one and mean the other
 			return errdefs.ErrNotFound.WithMessage(err.Error())

@@ -1,6 +1,7 @@
 package api
 
 import (
+	"cmp"
 	"net/http"
 	"strings"
 
@@ -22,9 +23,7 @@ func adaptHostConfig(r *http.Request, ask *container.CreateRequest) {
 	if !older(r, 41) {
 		return
 	}
-	if ask.HostConfig == nil {
-		ask.HostConfig = &container.HostConfig{}
-	}
+	ask.HostConfig = cmp.Or(ask.HostConfig, &container.HostConfig{})
 	host := ask.HostConfig
 	if older(r, 25) { // the client removes the container itself
 		host.AutoRemove = false

@@ -5,6 +5,7 @@ package build
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -140,10 +141,7 @@ func unpackContext(dir string, files io.Reader) error {
 
 // parse reads the Dockerfile and returns the stages that the target needs.
 func (j *job) parse() ([]instructions.Stage, error) {
-	path := j.Dockerfile
-	if path == "" {
-		path = "Dockerfile"
-	}
+	path := cmp.Or(j.Dockerfile, "Dockerfile")
 	root, err := os.OpenRoot(j.context)
 	if err != nil {
 		return nil, err

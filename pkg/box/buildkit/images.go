@@ -1,6 +1,7 @@
 package buildkit
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -126,9 +127,7 @@ func (s *images) credentials(ctx context.Context, ref name.Reference, g session.
 // describe returns the configuration of an image, and the digest by which the frontend then asks
 // for its layers.
 func (s *images) describe(ctx context.Context, id *containerimage.ImageIdentifier, opt *sourceresolver.ResolveImageOpt, g session.Group) (*sourceresolver.ResolveImageResponse, error) {
-	if opt == nil {
-		opt = &sourceresolver.ResolveImageOpt{}
-	}
+	opt = cmp.Or(opt, &sourceresolver.ResolveImageOpt{})
 	if opt.AttestationChain || len(opt.ResolveAttestations) > 0 {
 		return nil, errors.New("the image store keeps no attestations")
 	}

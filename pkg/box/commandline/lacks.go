@@ -4,6 +4,8 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+
+	"github.com/corebox-os/corebox/pkg/base/lists"
 )
 
 const useQuadlet = "use a .container file in /etc/containers/systemd"
@@ -12,12 +14,7 @@ const useQuadlet = "use a .container file in /etc/containers/systemd"
 type replacement struct{ names, hint string }
 
 func hintFor(name string, all []replacement) string {
-	for _, r := range all {
-		if slices.Contains(strings.Fields(r.names), name) {
-			return r.hint
-		}
-	}
-	return ""
+	return lists.First(all, func(r replacement) bool { return slices.Contains(strings.Fields(r.names), name) }).hint
 }
 
 // lackingVerb explains a verb such as "pod" or "container exists".

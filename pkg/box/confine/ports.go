@@ -8,6 +8,7 @@ import (
 	"path/filepath"
 
 	"github.com/corebox-os/corebox/pkg/base/atomicfile"
+	"github.com/corebox-os/corebox/pkg/base/jsonfile"
 )
 
 // portsFile is written by noded and followed by boxd. It lasts for a boot without the store.
@@ -25,8 +26,7 @@ type Ports map[string][]Port
 // ReadPorts returns none, which allows the least, if the file is missing or damaged.
 func ReadPorts(root string) Ports {
 	var p Ports
-	text, _ := os.ReadFile(filepath.Join(root, portsFile)) // then there is nothing to decode
-	if json.Unmarshal(text, &p) != nil {
+	if jsonfile.Read(filepath.Join(root, portsFile), &p) != nil {
 		return nil
 	}
 	return p

@@ -1,6 +1,7 @@
 package cri
 
 import (
+	"cmp"
 	"context"
 	"path"
 	"slices"
@@ -79,10 +80,7 @@ func (w *workload) mounts() []*runtime.Mount {
 
 // named is the image as whoever asked for the container called it.
 func named(config *runtime.ContainerConfig) *runtime.ImageSpec {
-	name := config.GetImage().GetUserSpecifiedImage()
-	if name == "" {
-		name = config.GetImage().GetImage()
-	}
+	name := cmp.Or(config.GetImage().GetUserSpecifiedImage(), config.GetImage().GetImage())
 	return &runtime.ImageSpec{Image: name}
 }
 

@@ -1,6 +1,7 @@
 package cri
 
 import (
+	"cmp"
 	"fmt"
 	"os"
 	"path"
@@ -77,8 +78,7 @@ func user(run *container.Config, host *container.HostConfig, security *runtime.L
 		if run.User == "" {
 			return more, invalid("cannot run as a group without a user: run_as_group needs run_as_user or run_as_username")
 		}
-		group := uint32(gid.GetValue())
-		more.Group = &group
+		more.Group = new(uint32(gid.GetValue()))
 	}
 	for _, gid := range security.GetSupplementalGroups() {
 		host.GroupAdd = append(host.GroupAdd, strconv.FormatInt(gid, 10))
@@ -150,10 +150,7 @@ func addMount(host *container.HostConfig, m *runtime.Mount) error {
 
 // limits are the same in both worlds, but for swap: without a word about it there is none.
 func limits(r *runtime.LinuxContainerResources) container.Resources {
-	swap := r.GetMemorySwapLimitInBytes()
-	if swap == 0 {
-		swap = r.GetMemoryLimitInBytes()
-	}
+	swap := cmp.Or(r.GetMemorySwapLimitInBytes(), r.GetMemoryLimitInBytes())
 	return container.Resources{
 		CPUPeriod: r.GetCpuPeriod(), CPUQuota: r.GetCpuQuota(), CPUShares: r.GetCpuShares(), CpusetCpus: r.GetCpusetCpus(), CpusetMems: r.GetCpusetMems(),
 		Memory: r.GetMemoryLimitInBytes(), MemorySwap: swap,

@@ -16,6 +16,8 @@ import (
 	"unicode/utf8"
 
 	"github.com/docker/go-units"
+
+	"github.com/corebox-os/corebox/pkg/base/lists"
 )
 
 // MaxFile is the size limit of a configuration file and of a seccomp profile, in bytes.
@@ -91,11 +93,10 @@ func (c *Config) Parse(name string, data []byte) error {
 
 func (c *Config) apply(file, key string, value json.RawMessage) error {
 	settings := c.settings()
-	i := slices.IndexFunc(settings, func(s setting) bool { return s.key == key && key != "" })
-	if i < 0 {
+	s, found := lists.Find(settings, func(s setting) bool { return s.key == key && key != "" })
+	if !found {
 		return c.applyUnsupported(file, key, value)
 	}
-	s := settings[i]
 	if string(value) == "null" {
 		return nil
 	}
@@ -164,11 +165,8 @@ func number() decoder {
 
 func list() decoder { return decodeAs("a list of strings", func(l []string) []string { return l }) }
 
-func assignments(m map[string]string) (all []string) {
-	for _, key := range slices.Sorted(maps.Keys(m)) {
-		all = append(all, key+"="+m[key])
-	}
-	return all
+func assignments(m map[string]string) []string {
+	return lists.Map(slices.Sorted(maps.Keys(m)), func(key string) string { return key + "=" + m[key] })
 }
 
 func object() decoder { return decodeAs("an object with string values", assignments) }

@@ -1,13 +1,12 @@
 package datarecord
 
 import (
-	"encoding/json"
 	"errors"
 	"fmt"
 	"io/fs"
-	"os"
 	"path/filepath"
 
+	"github.com/corebox-os/corebox/pkg/base/jsonfile"
 	"github.com/corebox-os/corebox/pkg/box/projectdir"
 )
 
@@ -44,14 +43,8 @@ func ReadWithDebt(l projectdir.Local, service string) (Service, error) {
 }
 
 func readJSON[T File | Groups](name string) (value T, err error) {
-	text, err := os.ReadFile(name)
-	if errors.Is(err, fs.ErrNotExist) {
-		return value, nil
-	}
-	if err == nil {
-		err = json.Unmarshal(text, &value)
-	}
-	if err != nil {
+	err = jsonfile.Read(name, &value)
+	if err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return value, fmt.Errorf("cannot read %s: %w", name, err)
 	}
 	return value, nil

@@ -4,8 +4,10 @@ import (
 	"bytes"
 	"context"
 	"errors"
+	"net/netip"
 	"os"
 	"path/filepath"
+	"slices"
 	"time"
 
 	"github.com/moby/moby/api/types/container"
@@ -71,12 +73,7 @@ func (e *Engine) startByPolicy(c *Container) {
 // incomplete reports whether the host has yet to learn its name servers. The resolver of a
 // cluster's node is listed from the start.
 func (c resolvConf) incomplete() bool {
-	for _, server := range c.servers {
-		if server.String() != network.NodeResolver {
-			return false
-		}
-	}
-	return true
+	return !slices.ContainsFunc(c.servers, func(server netip.Addr) bool { return server.String() != network.NodeResolver })
 }
 
 // earlyResolverPath is a copy of a resolv.conf that was written while the host's was incomplete.

@@ -3,7 +3,9 @@ package engine
 import (
 	"errors"
 	"fmt"
+	"maps"
 	"os"
+	"slices"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -300,11 +302,7 @@ func (e *Engine) find(what string) (*Container, error) {
 func (e *Engine) List() []*Container {
 	e.mu.Lock()
 	defer e.mu.Unlock()
-	all := make([]*Container, 0, len(e.containers))
-	for _, c := range e.containers {
-		all = append(all, c)
-	}
-	return all
+	return slices.AppendSeq(make([]*Container, 0, len(e.containers)), maps.Values(e.containers))
 }
 
 // A Removal says how a container is removed.

@@ -1,6 +1,7 @@
 package engine
 
 import (
+	"cmp"
 	"errors"
 	"maps"
 	"slices"
@@ -185,8 +186,7 @@ func change(to, from *container.Resources) {
 		to.BlkioWeight = from.BlkioWeight
 	}
 	if from.PidsLimit != nil {
-		limit := max(*from.PidsLimit, 0)
-		to.PidsLimit = &limit
+		to.PidsLimit = new(max(*from.PidsLimit, 0))
 	}
 	for _, list := range []struct{ to, from *[]*blkiodev.ThrottleDevice }{
 		{&to.BlkioDeviceReadBps, &from.BlkioDeviceReadBps}, {&to.BlkioDeviceWriteBps, &from.BlkioDeviceWriteBps},
@@ -207,9 +207,7 @@ func (e *Engine) Top(c *Container, arguments string) (*container.TopResponse, er
 	if !r.Running() {
 		return nil, notRunning(&r)
 	}
-	if arguments == "" {
-		arguments = "-ef"
-	}
+	arguments = cmp.Or(arguments, "-ef")
 	processes, err := e.runtime.Processes(r.ID)
 	if err != nil {
 		return nil, err

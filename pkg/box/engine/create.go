@@ -35,9 +35,7 @@ func checkName(name string) error {
 
 // Create makes a container that does not run yet. An empty name gets one made up.
 func (e *Engine) Create(name string, ask container.CreateRequest) (*Container, error) {
-	if ask.HostConfig == nil {
-		ask.HostConfig = &container.HostConfig{}
-	}
+	ask.HostConfig = cmp.Or(ask.HostConfig, &container.HostConfig{})
 	users, err := e.Users(ask.HostConfig)
 	if err != nil {
 		return nil, err
@@ -307,15 +305,9 @@ func Merge(asked *container.Config, from v1.Config) (*container.Config, []string
 	} else if len(c.Entrypoint) == 1 && c.Entrypoint[0] == "" {
 		c.Entrypoint = nil
 	}
-	if c.WorkingDir == "" {
-		c.WorkingDir = from.WorkingDir
-	}
-	if c.User == "" {
-		c.User = from.User
-	}
-	if c.StopSignal == "" {
-		c.StopSignal = from.StopSignal
-	}
+	c.WorkingDir = cmp.Or(c.WorkingDir, from.WorkingDir)
+	c.User = cmp.Or(c.User, from.User)
+	c.StopSignal = cmp.Or(c.StopSignal, from.StopSignal)
 	if c.Shell == nil {
 		c.Shell = from.Shell
 	}

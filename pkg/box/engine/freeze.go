@@ -10,6 +10,7 @@ import (
 
 	"github.com/moby/moby/api/types/container"
 
+	"github.com/corebox-os/corebox/pkg/base/clock"
 	"github.com/corebox-os/corebox/pkg/box/freezer"
 	group "github.com/corebox-os/corebox/pkg/model/project"
 )
@@ -79,9 +80,7 @@ func (e *Engine) freezeHeld(ctx context.Context, containers []*Container, report
 // holdAll takes the work of distinct containers, and waits for the callers of keepThawed.
 func holdAll(ctx context.Context, containers []*Container) (release func(), err error) {
 	for !tryLockAll(containers) {
-		select {
-		case <-time.After(20 * time.Millisecond):
-		case <-ctx.Done():
+		if !clock.Sleep(ctx, 20*time.Millisecond) {
 			return nil, ctx.Err()
 		}
 	}

@@ -6,6 +6,7 @@ import (
 
 	"github.com/moby/moby/api/types/events"
 
+	"github.com/corebox-os/corebox/pkg/base/clock"
 	"github.com/corebox-os/corebox/pkg/box/hostport"
 	group "github.com/corebox-os/corebox/pkg/model/project"
 )
@@ -76,10 +77,7 @@ func (e *Engine) finishConnections(c *Container, limit time.Duration) (exited bo
 		cancel()
 	}()
 	for pause := first; ; pause = interval {
-		select {
-		case <-ctx.Done():
-		case <-time.After(pause):
-		}
+		clock.Sleep(ctx, pause)
 		r := c.Record()
 		if !r.Running() || ctx.Err() != nil || !hostport.HasClients(r.PID) {
 			return !r.Running()

@@ -1,6 +1,7 @@
 package engine
 
 import (
+	"cmp"
 	"context"
 	"strings"
 	"time"
@@ -51,8 +52,7 @@ func (c *Container) Health() *container.Health {
 	if c.health == nil {
 		return nil
 	}
-	h := *c.health
-	return &h
+	return new(*c.health)
 }
 
 func either(d, otherwise time.Duration) time.Duration {
@@ -67,10 +67,7 @@ func either(d, otherwise time.Duration) time.Duration {
 func (e *Engine) check(ctx context.Context, c *Container, command []string) {
 	r := c.Record()
 	h := r.Config.Healthcheck
-	retries := h.Retries
-	if retries == 0 {
-		retries = checkRetries
-	}
+	retries := cmp.Or(h.Retries, checkRetries)
 	for overdue := sinceLastProbe(c.Health()); ; overdue = 0 {
 		every := either(h.Interval, checkEvery)
 		if early := time.Since(r.StartedAt) < h.StartPeriod; early && c.Health().Status == container.Starting {

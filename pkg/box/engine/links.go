@@ -2,6 +2,7 @@ package engine
 
 import (
 	"bytes"
+	"cmp"
 	"fmt"
 	"maps"
 	"os"
@@ -20,9 +21,7 @@ func (e *Engine) link(wanted []string) (map[string]string, error) {
 	links := map[string]string{}
 	for _, text := range wanted {
 		name, alias, _ := strings.Cut(text, ":")
-		if alias == "" {
-			alias = name
-		}
+		alias = cmp.Or(alias, name)
 		c, err := e.Find(name)
 		if errdefs.IsNotFound(err) {
 			return nil, wrong("could not get container for %s: %v", name, err)

@@ -2,6 +2,7 @@ package engine
 
 import (
 	"errors"
+	"maps"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -62,9 +63,7 @@ func (e *Engine) processes(id string) runtime.Images {
 func (e *Engine) closeConnections(id string, s *specs.Spec) error {
 	path := filepath.Join(e.run(id), "criu.conf")
 	annotations := map[string]string{"org.criu.config": path}
-	for key, value := range s.Annotations {
-		annotations[key] = value
-	}
+	maps.Copy(annotations, s.Annotations)
 	s.Annotations = annotations
 	return os.WriteFile(path, []byte("tcp-close\n"), 0o600)
 }

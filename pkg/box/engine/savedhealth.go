@@ -8,6 +8,8 @@ import (
 	"time"
 
 	"github.com/moby/moby/api/types/container"
+
+	"github.com/corebox-os/corebox/pkg/base/jsonfile"
 )
 
 // healthPath keeps a container's health for the next daemon. It goes with the run.
@@ -16,8 +18,7 @@ func (e *Engine) healthPath(id string) string { return filepath.Join(e.run(id), 
 // savedHealth returns the health that an earlier daemon saw in this run, or "starting".
 func (e *Engine) savedHealth(id string) *container.Health {
 	var h container.Health
-	data, err := os.ReadFile(e.healthPath(id))
-	if err != nil || json.Unmarshal(data, &h) != nil || h.Status == "" {
+	if jsonfile.Read(e.healthPath(id), &h) != nil || h.Status == "" {
 		return &container.Health{Status: container.Starting}
 	}
 	return &h

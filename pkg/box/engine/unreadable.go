@@ -44,12 +44,8 @@ func decodeRecord(id string, data []byte) (r Record, err error) {
 func (e *Engine) setAside(id string, data, needs []byte, reason error) {
 	r := recorddb.Salvage[Record](data)
 	r.ID = id
-	if r.Config == nil {
-		r.Config = &container.Config{}
-	}
-	if r.Host == nil {
-		r.Host = &container.HostConfig{}
-	}
+	r.Config = cmp.Or(r.Config, &container.Config{})
+	r.Host = cmp.Or(r.Host, &container.HostConfig{})
 	e.unreadable[id] = &unreadable{
 		salvaged: &Container{record: r, changed: make(chan struct{})},
 		needs:    cmp.Or(decodeNeeds(data), decodeNeeds(needs)),

@@ -10,6 +10,8 @@ import (
 	"strings"
 	"syscall"
 	"time"
+
+	"github.com/corebox-os/corebox/pkg/base/clock"
 )
 
 // A File is the path of the file that freezes a cgroup. A cgroup that is gone has no processes,
@@ -43,9 +45,7 @@ func Freeze(ctx context.Context, files []File) error {
 		if areFrozen {
 			return nil
 		}
-		select {
-		case <-time.After(2 * time.Millisecond):
-		case <-ctx.Done():
+		if !clock.Sleep(ctx, 2*time.Millisecond) {
 			return fmt.Errorf("cannot freeze all processes: %w", context.Cause(ctx))
 		}
 	}

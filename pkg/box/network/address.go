@@ -54,12 +54,7 @@ func freeSubnet(pools []Pool, used []netip.Prefix) (netip.Prefix, error) {
 }
 
 func overlapsAny(subnet netip.Prefix, used []netip.Prefix) bool {
-	for _, other := range used {
-		if subnet.Overlaps(other) {
-			return true
-		}
-	}
-	return false
+	return slices.ContainsFunc(used, subnet.Overlaps)
 }
 
 // after returns the subnet of the same size behind a subnet.

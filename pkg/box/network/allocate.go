@@ -1,6 +1,7 @@
 package network
 
 import (
+	"cmp"
 	"net/netip"
 	"slices"
 
@@ -16,9 +17,7 @@ type allocation struct {
 // allocate chooses one address of each family that a network has: the requested one, or the
 // first free one of the first subnet that is not full. ask may be nil. The caller holds mu.
 func (n *Networks) allocate(one *api.Network, replica string, ask *api.EndpointIPAMConfig) (all []allocation, err error) {
-	if ask == nil {
-		ask = &api.EndpointIPAMConfig{}
-	}
+	ask = cmp.Or(ask, &api.EndpointIPAMConfig{})
 	for _, family := range []struct {
 		v6     bool
 		wanted netip.Addr

@@ -95,9 +95,7 @@ func (n *Networks) Join(id, name, namespace, what string, ask *api.EndpointSetti
 // plan chooses a container's addresses on a network.
 func (n *Networks) plan(one *api.Network, replica string, ask *api.EndpointSettings) (*api.EndpointSettings, *plug, error) {
 	s := ask.Copy()
-	if s == nil {
-		s = &api.EndpointSettings{}
-	}
+	s = cmp.Or(s, &api.EndpointSettings{})
 	endpoint := make([]byte, 32)
 	rand.Read(endpoint)
 	s.NetworkID, s.EndpointID = one.ID, hex.EncodeToString(endpoint)

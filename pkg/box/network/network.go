@@ -172,12 +172,7 @@ func (n *Networks) find(what string) (*api.Network, error) {
 func (n *Networks) List() []*api.Network {
 	n.mu.Lock()
 	defer n.mu.Unlock()
-	var all []*api.Network
-	for _, one := range n.all {
-		all = append(all, one)
-	}
-	slices.SortFunc(all, func(a, b *api.Network) int { return strings.Compare(a.Name, b.Name) })
-	return all
+	return slices.SortedFunc(maps.Values(n.all), func(a, b *api.Network) int { return strings.Compare(a.Name, b.Name) })
 }
 
 func wrong(format string, args ...any) error {
@@ -249,9 +244,7 @@ func (n *Networks) create(ask api.CreateRequest) (*api.Network, error) {
 		EnableIPv6: ask.EnableIPv6 != nil && *ask.EnableIPv6, Internal: ask.Internal, Attachable: ask.Attachable,
 		Options: map[string]string{}, Labels: map[string]string{}, IPAM: api.IPAM{Driver: "default", Config: []api.IPAMConfig{}},
 	}
-	if one.Driver == "" {
-		one.Driver = "bridge"
-	}
+	one.Driver = cmp.Or(one.Driver, "bridge")
 	maps.Copy(one.Options, ask.Options)
 	if _, err := netlink.LinkByName(ask.Options[optionName]); err == nil && ask.Name != "bridge" && !ask.ConfigOnly {
 		one.Options[optionKeep] = "true"

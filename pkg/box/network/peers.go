@@ -1,7 +1,6 @@
 package network
 
 import (
-	"encoding/json"
 	"errors"
 	"fmt"
 	"io/fs"
@@ -14,7 +13,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/corebox-os/corebox/pkg/base/atomicfile"
+	"github.com/corebox-os/corebox/pkg/base/jsonfile"
 	"github.com/corebox-os/corebox/pkg/box/confine"
 	"github.com/corebox-os/corebox/pkg/box/entrance"
 	"github.com/corebox-os/corebox/pkg/box/projectdir"
@@ -160,8 +159,7 @@ func (n *Networks) connectionsOf(application string) entrance.Connections {
 	if isLoaded {
 		return c
 	}
-	text, _ := os.ReadFile(localOf(application).Path(connectionsFile)) // most applications have none
-	if json.Unmarshal(text, &c) != nil {
+	if jsonfile.Read(localOf(application).Path(connectionsFile), &c) != nil { // most applications have none
 		c = entrance.Connections{}
 	}
 	if entrance.Read(localOf(application)) == entrance.Closed { // by an earlier engine, since which containers may have exited
@@ -176,8 +174,7 @@ func (n *Networks) keepConnections(application string, c entrance.Connections) {
 		return
 	}
 	n.peers.connections[application] = c
-	text, _ := json.Marshal(c) // addresses and times of this century encode
-	err := atomicfile.Write(localOf(application).Path(connectionsFile), text, 0o600)
+	err := jsonfile.Write(localOf(application).Path(connectionsFile), c, 0o600)
 	if err != nil && !errors.Is(err, fs.ErrNotExist) { // the application may have been removed
 		n.log.WithError(err).WithField("application", application).Warn("cannot store which servers the application connects to")
 	}

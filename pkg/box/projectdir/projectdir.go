@@ -10,6 +10,7 @@ import (
 	"path/filepath"
 
 	"github.com/corebox-os/corebox/pkg/base/jsonfile"
+	"github.com/corebox-os/corebox/pkg/base/lists"
 	"github.com/corebox-os/corebox/pkg/model/project"
 )
 
@@ -19,11 +20,7 @@ type Local struct{ Root, Group string }
 // Locals returns the projects that a node has, or had.
 func Locals(root string) []Local {
 	entries, _ := os.ReadDir(filepath.Join(root, project.DataDir)) // it is missing until the first project
-	var all []Local
-	for _, entry := range entries {
-		all = append(all, Local{root, entry.Name()})
-	}
-	return all
+	return lists.Map(entries, func(entry os.DirEntry) Local { return Local{root, entry.Name()} })
 }
 
 // Path returns a file in the project's directory.

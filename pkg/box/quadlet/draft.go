@@ -5,6 +5,8 @@ import (
 	slashpath "path"
 	"slices"
 	"strings"
+
+	"github.com/corebox-os/corebox/pkg/base/lists"
 )
 
 // A draft is a service on its way. Its methods record what is wrong with a line and go on, so
@@ -130,11 +132,8 @@ func (d *draft) words(s syntax, lines ...line) (all []line) {
 	return all
 }
 
-func values(lines []line) (texts []string) {
-	for _, l := range lines {
-		texts = append(texts, l.value)
-	}
-	return texts
+func values(lines []line) []string {
+	return lists.Map(lines, func(l line) string { return l.value })
 }
 
 // yes reads a boolean that is false by default.

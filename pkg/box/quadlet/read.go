@@ -3,12 +3,12 @@ package quadlet
 import (
 	"errors"
 	"io/fs"
-	"maps"
 	"path/filepath"
 	"slices"
 	"strings"
 
 	"github.com/corebox-os/corebox/pkg/base/cli"
+	"github.com/corebox-os/corebox/pkg/base/lists"
 )
 
 // SearchPath has the directories that podman reads, the strongest first.
@@ -95,7 +95,7 @@ func (s *search) parse(name string) (*File, error) {
 }
 
 // dropIns returns the drop-ins of a file, sorted by their names. The most specific one hides the others of its name.
-func (s *search) dropIns(file string) (sorted []string, err error) {
+func (s *search) dropIns(file string) ([]string, error) {
 	paths := map[string]string{}
 	for _, name := range DropInDirs(file) {
 		for _, parent := range s.dirs {
@@ -111,10 +111,7 @@ func (s *search) dropIns(file string) (sorted []string, err error) {
 			}
 		}
 	}
-	for _, name := range slices.Sorted(maps.Keys(paths)) {
-		sorted = append(sorted, paths[name])
-	}
-	return sorted, nil
+	return lists.InKeyOrder(paths), nil
 }
 
 // Paths returns the file's own path, and those of its drop-ins that have a setting.

@@ -12,6 +12,7 @@ import (
 	"path/filepath"
 
 	"github.com/corebox-os/corebox/pkg/base/atomicfile"
+	"github.com/corebox-os/corebox/pkg/base/jsonfile"
 	"github.com/corebox-os/corebox/pkg/model/finding"
 )
 
@@ -49,8 +50,7 @@ func IsOn(root string) bool {
 // Read returns the zero value, which allows the least, for a mark that is missing or damaged.
 func Read(root string) Mark {
 	var m Mark
-	text, _ := os.ReadFile(filepath.Join(root, File)) // then there is nothing to decode
-	if json.Unmarshal(text, &m) != nil {
+	if jsonfile.Read(filepath.Join(root, File), &m) != nil {
 		return Mark{}
 	}
 	return m

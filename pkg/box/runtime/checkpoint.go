@@ -46,9 +46,7 @@ func (i Images) options() (*libcontainer.CriuOpts, error) {
 	if _, err := exec.LookPath("criu"); err != nil {
 		return nil, ErrNoCriu
 	}
-	if i.Work == "" {
-		i.Work = i.Dir
-	}
+	i.Work = cmp.Or(i.Work, i.Dir)
 	var server libcontainer.CriuPageServerInfo
 	if i.PageServer.IsValid() {
 		server.Address, server.Port = i.PageServer.Addr().String(), int32(i.PageServer.Port())

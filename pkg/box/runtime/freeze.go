@@ -1,7 +1,6 @@
 package runtime
 
 import (
-	"encoding/json"
 	"errors"
 	"fmt"
 	"os"
@@ -10,6 +9,7 @@ import (
 
 	"github.com/opencontainers/cgroups"
 
+	"github.com/corebox-os/corebox/pkg/base/jsonfile"
 	"github.com/corebox-os/corebox/pkg/box/freezer"
 )
 
@@ -60,13 +60,9 @@ func (r Runtime) Freezer(id string) (freezer.File, error) {
 
 // cgroupPaths returns the directories of a container's cgroups by controller. That of cgroup v2 is "".
 func (r Runtime) cgroupPaths(id string) (map[string]string, error) {
-	text, err := os.ReadFile(filepath.Join(r.Root, id, "state.json"))
-	if err != nil {
-		return nil, err
-	}
 	var state struct {
 		Paths map[string]string `json:"cgroup_paths"`
 	}
-	err = json.Unmarshal(text, &state)
+	err := jsonfile.Read(filepath.Join(r.Root, id, "state.json"), &state)
 	return state.Paths, err
 }

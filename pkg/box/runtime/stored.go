@@ -1,7 +1,6 @@
 package runtime
 
 import (
-	"encoding/json"
 	"fmt"
 	"path/filepath"
 	"slices"
@@ -10,7 +9,7 @@ import (
 	"github.com/opencontainers/runc/libcontainer"
 	"github.com/opencontainers/runc/libcontainer/configs"
 
-	"github.com/corebox-os/corebox/pkg/base/atomicfile"
+	"github.com/corebox-os/corebox/pkg/base/jsonfile"
 )
 
 // splitJoinedCalls rewrites the state of a container that version 0.1.0 has started. That
@@ -35,11 +34,7 @@ func (r Runtime) splitJoinedCalls(c *libcontainer.Container) (*libcontainer.Cont
 		}
 	}
 	state.Config.Seccomp.Syscalls = split
-	data, err := json.Marshal(state)
-	if err == nil {
-		err = atomicfile.Write(path, data, 0o600)
-	}
-	if err != nil {
+	if err := jsonfile.Write(path, state, 0o600); err != nil {
 		return nil, fmt.Errorf("cannot convert the state of container %s: %w", c.ID(), err)
 	}
 	return libcontainer.Load(r.Root, c.ID())

@@ -1,6 +1,7 @@
 package spec
 
 import (
+	"cmp"
 	"fmt"
 	"path"
 	"slices"
@@ -29,10 +30,7 @@ func propagation(mounts []specs.Mount) (root string) {
 // mounts returns the kernel's file systems, then the person's mounts, the ones nearer to the
 // root first. A mount of the person's takes the place of one of ours.
 func mounts(in Input, s security) ([]specs.Mount, error) {
-	shm := in.Host.ShmSize
-	if shm == 0 {
-		shm = DefaultShm
-	}
+	shm := cmp.Or(in.Host.ShmSize, DefaultShm)
 	system, cgroup := "ro", "ro"
 	if in.Host.Privileged {
 		system, cgroup = "rw", "rw"

@@ -1,6 +1,7 @@
 package spec
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"io/fs"
@@ -47,8 +48,7 @@ func PodResources(r *container.Resources, v2 bool) (*specs.LinuxResources, error
 	}
 	cpu := &specs.LinuxCPU{Cpus: r.CpusetCpus, Mems: r.CpusetMems}
 	if r.CPUShares != 0 {
-		shares := uint64(max(r.CPUShares, 2))
-		cpu.Shares = &shares
+		cpu.Shares = new(uint64(max(r.CPUShares, 2)))
 	}
 	period, quota := uint64(r.CPUPeriod), r.CPUQuota
 	if r.NanoCPUs > 0 {
@@ -62,8 +62,7 @@ func PodResources(r *container.Resources, v2 bool) (*specs.LinuxResources, error
 		cpu.Quota = &quota
 	}
 	if r.CPURealtimePeriod != 0 {
-		real := uint64(r.CPURealtimePeriod)
-		cpu.RealtimePeriod = &real
+		cpu.RealtimePeriod = new(uint64(r.CPURealtimePeriod))
 	}
 	if r.CPURealtimeRuntime != 0 {
 		cpu.RealtimeRuntime = &r.CPURealtimeRuntime
@@ -82,8 +81,7 @@ func PodResources(r *container.Resources, v2 bool) (*specs.LinuxResources, error
 	if !v2 {
 		memory.DisableOOMKiller = r.OomKillDisable
 		if r.MemorySwappiness != nil && *r.MemorySwappiness >= 0 {
-			swappiness := uint64(*r.MemorySwappiness)
-			memory.Swappiness = &swappiness
+			memory.Swappiness = new(uint64(*r.MemorySwappiness))
 		}
 	}
 	resources := &specs.LinuxResources{CPU: cpu, Memory: memory}
@@ -159,10 +157,7 @@ func rlimits(ulimits []*container.Ulimit) (list []specs.POSIXRlimit, err error) 
 func devices(s *specs.Spec, host *container.HostConfig) error {
 	rules := []specs.LinuxDeviceCgroup{{Allow: false, Access: "rwm"}}
 	for _, d := range host.Devices {
-		access := d.CgroupPermissions
-		if access == "" {
-			access = "rwm"
-		}
+		access := cmp.Or(d.CgroupPermissions, "rwm")
 		if strings.Trim(access, "rwm") != "" {
 			return invalid("invalid device mode: %s", access)
 		}

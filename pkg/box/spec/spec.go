@@ -65,10 +65,7 @@ func Make(in Input) (*specs.Spec, error) {
 	if err != nil {
 		return nil, err
 	}
-	cwd := in.Config.WorkingDir
-	if cwd == "" {
-		cwd = "/"
-	}
+	cwd := cmp.Or(in.Config.WorkingDir, "/")
 	if !path.IsAbs(cwd) {
 		return nil, invalid("the working directory '%s' is invalid, it needs to be an absolute path", cwd)
 	}

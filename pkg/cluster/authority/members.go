@@ -12,6 +12,7 @@ import (
 	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
 
 	"github.com/corebox-os/corebox/pkg/base/clock"
+	"github.com/corebox-os/corebox/pkg/base/lists"
 	"github.com/corebox-os/corebox/pkg/cluster/events"
 	"github.com/corebox-os/corebox/pkg/cluster/local"
 	"github.com/corebox-os/corebox/pkg/cluster/registry"
@@ -23,12 +24,9 @@ func peerURL(address netip.Addr) string { return local.URL(address, layout.PeerP
 
 // MemberOf returns a node's member of the store, or nil. One that never ran has no name.
 func MemberOf(members []*etcdserverpb.Member, name string, address netip.Addr) *etcdserverpb.Member {
-	for _, m := range members {
-		if m.Name == name || slices.Contains(m.PeerURLs, peerURL(address)) {
-			return m
-		}
-	}
-	return nil
+	return lists.First(members, func(m *etcdserverpb.Member) bool {
+		return m.Name == name || slices.Contains(m.PeerURLs, peerURL(address))
+	})
 }
 
 func (a Authority) ensureMember(ctx context.Context, n registry.Node, before netip.Addr) error {

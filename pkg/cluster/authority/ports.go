@@ -11,6 +11,7 @@ import (
 	clientv3 "go.etcd.io/etcd/client/v3"
 
 	"github.com/corebox-os/corebox/pkg/base/clock"
+	"github.com/corebox-os/corebox/pkg/base/lists"
 	"github.com/corebox-os/corebox/pkg/cluster/keyspace"
 	"github.com/corebox-os/corebox/pkg/cluster/registry"
 	"github.com/corebox-os/corebox/pkg/model/layout"
@@ -120,10 +121,7 @@ func (a Authority) Demand(ctx context.Context, node string) (Demand, error) {
 
 // AnnounceClosing reports whether a node with that version may close its ports. It may not if the demand is outdated.
 func (a Authority) AnnounceClosing(ctx context.Context, d Demand, version string) (bool, error) {
-	var unchanged []clientv3.Cmp
-	for _, prefix := range DemandPrefixes() {
-		unchanged = append(unchanged, keyspace.Map[[]byte](prefix).NoneAfter(d.revision))
-	}
+	unchanged := lists.Map(DemandPrefixes(), func(prefix string) clientv3.Cmp { return keyspace.Map[[]byte](prefix).NoneAfter(d.revision) })
 	announce := keyspace.Unless(portsClosedKey.Has(version), portsClosedKey.Put(version))
 	err := keyspace.Commit(ctx, a.Store, unchanged, announce)
 	if errors.Is(err, keyspace.ErrConflict) {

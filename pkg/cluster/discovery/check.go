@@ -14,6 +14,7 @@ import (
 	"sync"
 
 	"github.com/corebox-os/corebox/pkg/base/drainer"
+	"github.com/corebox-os/corebox/pkg/base/lists"
 	"github.com/corebox-os/corebox/pkg/box/projectdir"
 	"github.com/corebox-os/corebox/pkg/cluster/boxconn"
 	"github.com/corebox-os/corebox/pkg/cluster/discovery/internal/dirwatch"
@@ -117,12 +118,7 @@ func (d *daemon) noteWorkingPorts(onTrial []string) {
 
 // labelsOf returns nil unless a container with that ID runs.
 func (d *daemon) labelsOf(id string) map[string]string {
-	for _, c := range d.engine.List() {
-		if c.ID == id {
-			return c.Labels
-		}
-	}
-	return nil
+	return lists.First(d.engine.List(), func(c service.Container) bool { return c.ID == id }).Labels
 }
 
 // hasSetting reports whether a container's labels set a key, for the container or for one of its ports.

@@ -9,7 +9,6 @@ package discovery
 
 import (
 	"context"
-	"encoding/json"
 	"net/http"
 	"net/netip"
 	"os"
@@ -20,8 +19,8 @@ import (
 	"github.com/sirupsen/logrus"
 	clientv3 "go.etcd.io/etcd/client/v3"
 
-	"github.com/corebox-os/corebox/pkg/base/atomicfile"
 	"github.com/corebox-os/corebox/pkg/base/clock"
+	"github.com/corebox-os/corebox/pkg/base/jsonfile"
 	"github.com/corebox-os/corebox/pkg/box/projectdir"
 	"github.com/corebox-os/corebox/pkg/cluster/discovery/internal/boxwatch"
 	"github.com/corebox-os/corebox/pkg/cluster/discovery/internal/fence"
@@ -172,11 +171,8 @@ func (d *daemon) writeStatus(ctx context.Context) {
 		failures := d.failures()
 		d.replaceReports(reported, failures)
 		reported = failures
-		data, err := json.Marshal(Status{Services: d.registrar.States(), Problems: d.board.list(), Templates: d.renderings.states()})
-		if err == nil {
-			err = atomicfile.Write(path, data, 0o644)
-		}
-		if err != nil {
+		status := Status{Services: d.registrar.States(), Problems: d.board.list(), Templates: d.renderings.states()}
+		if err := jsonfile.Write(path, status, 0o644); err != nil {
 			d.Log.WithError(err).Warn("cannot write the status of service discovery")
 		}
 		d.awaitChange(ctx, onTrial)

@@ -12,6 +12,7 @@ import (
 
 	"github.com/corebox-os/corebox/pkg/base/clock"
 	"github.com/corebox-os/corebox/pkg/base/drainer"
+	"github.com/corebox-os/corebox/pkg/base/tasks"
 	"github.com/corebox-os/corebox/pkg/cluster/discovery/internal/registrar"
 	"github.com/corebox-os/corebox/pkg/cluster/keyspace"
 	"github.com/corebox-os/corebox/pkg/cluster/mirror"
@@ -37,10 +38,7 @@ type drains struct {
 }
 
 func (s *drains) touch() {
-	select {
-	case s.changed <- struct{}{}:
-	default:
-	}
+	tasks.Wake(s.changed)
 }
 
 // followOrder reads through a quorum: a node that was drained while it was off must not publish

@@ -12,6 +12,7 @@ import (
 	"github.com/sirupsen/logrus"
 
 	"github.com/corebox-os/corebox/pkg/base/jsonfile"
+	"github.com/corebox-os/corebox/pkg/base/tasks"
 	"github.com/corebox-os/corebox/pkg/cluster/discovery/internal/registrar"
 	"github.com/corebox-os/corebox/pkg/cluster/local"
 )
@@ -72,10 +73,7 @@ func newBoard(log *logrus.Entry) *board {
 }
 
 func (b *board) touch() {
-	select {
-	case b.changed <- struct{}{}:
-	default:
-	}
+	tasks.Wake(b.changed)
 }
 
 // set replaces the problems of one part.

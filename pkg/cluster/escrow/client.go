@@ -19,6 +19,7 @@ import (
 	"time"
 
 	"github.com/corebox-os/corebox/pkg/base/clock"
+	"github.com/corebox-os/corebox/pkg/base/lists"
 	"github.com/corebox-os/corebox/pkg/cluster/local"
 	"github.com/corebox-os/corebox/pkg/cluster/pki"
 	"github.com/corebox-os/corebox/pkg/disk/sealed"
@@ -64,10 +65,7 @@ func Appeal(ctx context.Context, c sealed.Cluster, ticket string, state tpm.Poli
 	if err != nil {
 		return granted, err
 	}
-	var replicas []string
-	for _, peer := range c.Peers {
-		replicas = append(replicas, "https://"+peer)
-	}
+	replicas := lists.Map(c.Peers, func(peer string) string { return "https://" + peer })
 	for told := ""; ; {
 		response, err := ask(ctx, config, replicas, appealPath, request)
 		if err == nil {

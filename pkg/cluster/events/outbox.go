@@ -12,6 +12,7 @@ import (
 
 	"github.com/corebox-os/corebox/pkg/base/clock"
 	"github.com/corebox-os/corebox/pkg/base/jsonfile"
+	"github.com/corebox-os/corebox/pkg/base/tasks"
 	"github.com/corebox-os/corebox/pkg/cluster/keyspace"
 )
 
@@ -103,10 +104,7 @@ func (o *Outbox) add(e Event) {
 	}
 	o.state.Waiting = append(o.state.Waiting, waiting{ID: newID(), Event: e})
 	o.save()
-	select {
-	case o.added <- struct{}{}:
-	default:
-	}
+	tasks.Wake(o.added)
 }
 
 func (o *Outbox) save() {

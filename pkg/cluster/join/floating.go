@@ -6,6 +6,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/corebox-os/corebox/pkg/base/lists"
 	"github.com/corebox-os/corebox/pkg/cluster/local"
 )
 
@@ -31,11 +32,7 @@ func floating(a assigned, history local.AddressHistory) bool {
 }
 
 func find(all []assigned, address netip.Addr) (assigned, bool) {
-	i := slices.IndexFunc(all, func(a assigned) bool { return a.address == address })
-	if i < 0 {
-		return assigned{}, false
-	}
-	return all[i], true
+	return lists.Find(all, func(a assigned) bool { return a.address == address })
 }
 
 // inScope returns the addresses in the node's subnet or, without one, on its interface.

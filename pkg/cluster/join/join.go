@@ -14,6 +14,7 @@ import (
 	clientv3 "go.etcd.io/etcd/client/v3"
 
 	"github.com/corebox-os/corebox/pkg/base/clock"
+	"github.com/corebox-os/corebox/pkg/base/lists"
 	"github.com/corebox-os/corebox/pkg/cluster/authority"
 	"github.com/corebox-os/corebox/pkg/cluster/enroll"
 	"github.com/corebox-os/corebox/pkg/cluster/local"
@@ -175,10 +176,7 @@ func (h Host) client(s local.State, rekey bool) (enroll.Client, error) {
 // ask requests a grant for a member, at its current address. A refusal or an outdated grant may
 // come from a restored store, so the node tells that what it knows before it believes them.
 func (h Host) ask(ctx context.Context, client enroll.Client, s local.State, peers []string) (authority.Grant, error) {
-	var hosts []string
-	for _, peer := range peers {
-		hosts = append(hosts, joinPort(peer))
-	}
+	hosts := lists.Map(peers, joinPort)
 	certificate := local.NodeFile
 	if s.Node.Replica {
 		certificate = local.ReplicaFile

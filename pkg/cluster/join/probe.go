@@ -11,6 +11,7 @@ import (
 	"syscall"
 	"time"
 
+	"github.com/corebox-os/corebox/pkg/base/lists"
 	"github.com/corebox-os/corebox/pkg/base/version"
 	"github.com/corebox-os/corebox/pkg/cluster/authority"
 	"github.com/corebox-os/corebox/pkg/cluster/enroll"
@@ -31,10 +32,7 @@ type candidate struct {
 }
 
 func (c candidate) ask(ctx context.Context, peers ...netip.Addr) (authority.Grant, error) {
-	var hosts []string
-	for _, peer := range peers {
-		hosts = append(hosts, joinPort(peer.String()))
-	}
+	hosts := lists.Map(peers, func(peer netip.Addr) string { return joinPort(peer.String()) })
 	return c.client.Ask(ctx, hosts, c.request)
 }
 

@@ -8,6 +8,8 @@ import (
 
 	"go.etcd.io/etcd/api/v3/mvccpb"
 	clientv3 "go.etcd.io/etcd/client/v3"
+
+	"github.com/corebox-os/corebox/pkg/base/lists"
 )
 
 // A Range is the keys from Key up to End, or Key alone if End is empty.
@@ -105,10 +107,7 @@ func (c *Copy) Bind(bindings ...Binding) {
 
 // Load reads all ranges in ONE request. Like the store, the copy lacks the keys that the caller's role may not read.
 func (c *Copy) Load(ctx context.Context, store clientv3.KV, options ...Option) error {
-	var reads []clientv3.Op
-	for _, r := range c.Ranges {
-		reads = append(reads, r.get(options))
-	}
+	reads := lists.Map(c.Ranges, func(r Range) clientv3.Op { return r.get(options) })
 	reply, err := requestWithin(ctx, cmp.Or(c.Timeout, Timeout), store, nil, reads)
 	if err != nil {
 		return err

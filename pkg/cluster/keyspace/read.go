@@ -7,6 +7,8 @@ import (
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	"go.etcd.io/etcd/api/v3/mvccpb"
 	clientv3 "go.etcd.io/etcd/client/v3"
+
+	"github.com/corebox-os/corebox/pkg/base/lists"
 )
 
 // A Query reads a key or a map into a variable, once.
@@ -113,11 +115,8 @@ func FetchRaw(ctx context.Context, store clientv3.KV, keys []string, options ...
 	return values, revision, err
 }
 
-func reads(queries []Query, options []Option) (ops []clientv3.Op) {
-	for _, q := range queries {
-		ops = append(ops, clientv3.OpGet(q.keys.Key, q.options(options)...))
-	}
-	return ops
+func reads(queries []Query, options []Option) []clientv3.Op {
+	return lists.Map(queries, func(q Query) clientv3.Op { return clientv3.OpGet(q.keys.Key, q.options(options)...) })
 }
 
 // distribute takes the reply to a transaction that has ended with the queries.

@@ -24,6 +24,7 @@ import (
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
+	"github.com/corebox-os/corebox/pkg/base/lists"
 	"github.com/corebox-os/corebox/pkg/cluster/events"
 	"github.com/corebox-os/corebox/pkg/cluster/keyspace"
 	"github.com/corebox-os/corebox/pkg/cluster/pki"
@@ -53,11 +54,7 @@ func URL(address netip.Addr, port uint16) string {
 
 // Endpoints returns the client URLs of the replicas.
 func (s State) Endpoints() []string {
-	var urls []string
-	for _, name := range slices.Sorted(maps.Keys(s.Replicas)) {
-		urls = append(urls, URL(s.Replicas[name], layout.ClientPort))
-	}
-	return urls
+	return lists.Map(slices.Sorted(maps.Keys(s.Replicas)), func(name string) string { return URL(s.Replicas[name], layout.ClientPort) })
 }
 
 // Access uses one of the node's *.pem files.

@@ -17,6 +17,7 @@ import (
 	"google.golang.org/grpc"
 
 	"github.com/corebox-os/corebox/pkg/base/clock"
+	"github.com/corebox-os/corebox/pkg/base/lists"
 	"github.com/corebox-os/corebox/pkg/cluster/keyspace"
 )
 
@@ -65,19 +66,13 @@ var ErrBehind = errors.New("the store is behind the revision that was read")
 // Await returns when one of the keys has been written after a revision, or with the error that
 // ended the watch. Either way the caller has to read again.
 func Await(ctx context.Context, client *clientv3.Client, revision int64, keys ...string) error {
-	var ranges []keyspace.Range
-	for _, key := range keys {
-		ranges = append(ranges, keyspace.Range{Key: key})
-	}
+	ranges := lists.Map(keys, func(key string) keyspace.Range { return keyspace.Range{Key: key} })
 	return Watch(ctx, client, ranges, revision, func([]*mvccpb.Event) bool { return false })
 }
 
 // AwaitBelow is Await for the keys with some prefixes.
 func AwaitBelow(ctx context.Context, client *clientv3.Client, revision int64, prefixes ...string) error {
-	var ranges []keyspace.Range
-	for _, prefix := range prefixes {
-		ranges = append(ranges, keyspace.Prefix(prefix))
-	}
+	ranges := lists.Map(prefixes, keyspace.Prefix)
 	return Watch(ctx, client, ranges, revision, func([]*mvccpb.Event) bool { return false })
 }
 

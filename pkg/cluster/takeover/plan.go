@@ -12,6 +12,7 @@ import (
 	"golang.org/x/crypto/ssh"
 
 	"github.com/corebox-os/corebox/pkg/base/kmod"
+	"github.com/corebox-os/corebox/pkg/base/lists"
 	"github.com/corebox-os/corebox/pkg/base/size"
 	"github.com/corebox-os/corebox/pkg/disk/layout"
 	"github.com/corebox-os/corebox/pkg/login/authorized"
@@ -287,9 +288,6 @@ func matching(all []disk, matches func(disk) bool) []disk {
 }
 
 func list(disks []disk) string {
-	var texts []string
-	for _, d := range disks {
-		texts = append(texts, d.describe()[0]+" ("+strings.Join(d.Contents, "; ")+")")
-	}
+	texts := lists.Map(disks, func(d disk) string { return d.describe()[0] + " (" + strings.Join(d.Contents, "; ") + ")" })
 	return cmp.Or(strings.Join(texts, " and "), "no disk")
 }

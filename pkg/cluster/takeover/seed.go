@@ -9,6 +9,7 @@ import (
 
 	"golang.org/x/crypto/ssh"
 
+	"github.com/corebox-os/corebox/pkg/base/lists"
 	"github.com/corebox-os/corebox/pkg/node/source"
 )
 
@@ -60,10 +61,7 @@ func (o order) files(hostKeys []source.File) carried {
 		settings = append(settings, source.File{Path: file, Text: "REBOOT_WINDOW=" + o.Window})
 	}
 	if len(o.Mounts) > 0 {
-		var lines []string
-		for _, m := range o.Mounts {
-			lines = append(lines, m.fstabLine())
-		}
+		lines := lists.Map(o.Mounts, carriedMount.fstabLine)
 		settings = append(settings, source.File{Path: fstabFile, Text: strings.Join(lines, "\n")})
 	}
 	if digests := o.Request.digests(); len(digests) > 0 { // private, because a config may have a password that can be guessed

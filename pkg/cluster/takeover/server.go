@@ -302,7 +302,7 @@ func (s Server) findTargets(o order) (targets []string, err error) {
 }
 
 func writeDisks(release *installer.Source, bootDisk string, others []string) error {
-	if err := release.Write(bootDisk, false, func(string) {}); err != nil {
+	if err := release.Write(bootDisk, func(string) {}); err != nil {
 		return err
 	}
 	for _, other := range others {

@@ -13,6 +13,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"github.com/corebox-os/corebox/pkg/base/lists"
 	"github.com/corebox-os/corebox/pkg/base/mountinfo"
 	"github.com/corebox-os/corebox/pkg/disk/block"
 	"github.com/corebox-os/corebox/pkg/disk/mount"
@@ -32,11 +33,7 @@ func isMountOf(m mountinfo.Mount, d block.Device) bool {
 }
 
 func (st storage) deviceOf(m mountinfo.Mount) (block.Device, bool) {
-	i := slices.IndexFunc(st.devices, func(d block.Device) bool { return isMountOf(m, d) })
-	if i < 0 {
-		return block.Device{}, false
-	}
-	return st.devices[i], true
+	return lists.Find(st.devices, func(d block.Device) bool { return isMountOf(m, d) })
 }
 
 // mountBelow returns the mount that has a file.

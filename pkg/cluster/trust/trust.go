@@ -11,6 +11,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/corebox-os/corebox/pkg/base/lists"
 	"github.com/corebox-os/corebox/pkg/cluster/pki"
 	"github.com/corebox-os/corebox/pkg/cluster/registry"
 )
@@ -19,11 +20,8 @@ import (
 func Name(ca *x509.Certificate) string { return ca.Subject.CommonName }
 
 // Trusted returns the names of the CAs; the first one signs.
-func Trusted(t registry.Trust) (names []string) {
-	for _, ca := range pki.Certificates(t.CAs) {
-		names = append(names, Name(ca))
-	}
-	return names
+func Trusted(t registry.Trust) []string {
+	return lists.Map(pki.Certificates(t.CAs), Name)
 }
 
 // Signer returns the name of the CA that signs, or "".

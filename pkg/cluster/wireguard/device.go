@@ -14,6 +14,7 @@ import (
 	"golang.zx2c4.com/wireguard/wgctrl"
 	"golang.zx2c4.com/wireguard/wgctrl/wgtypes"
 
+	"github.com/corebox-os/corebox/pkg/base/lists"
 	"github.com/corebox-os/corebox/pkg/node/tunnel"
 )
 
@@ -142,10 +143,7 @@ func (d *device) forget(keys []wgtypes.Key) error {
 	if len(keys) == 0 {
 		return nil
 	}
-	var removals []wgtypes.PeerConfig
-	for _, key := range keys {
-		removals = append(removals, wgtypes.PeerConfig{PublicKey: key, Remove: true})
-	}
+	removals := lists.Map(keys, func(key wgtypes.Key) wgtypes.PeerConfig { return wgtypes.PeerConfig{PublicKey: key, Remove: true} })
 	d.state.Peers = slices.DeleteFunc(d.state.Peers, func(p wgtypes.Peer) bool { return slices.Contains(keys, p.PublicKey) })
 	if err := d.client.ConfigureDevice(d.name, wgtypes.Config{Peers: removals}); err != nil {
 		return fmt.Errorf("cannot reset the silent peers of WireGuard: %w", err)
@@ -203,10 +201,8 @@ func matches(now wgtypes.Peer, wanted wgtypes.PeerConfig) bool {
 	return now.Endpoint.String() == wanted.Endpoint.String() && slices.Equal(texts(now.AllowedIPs), texts(wanted.AllowedIPs))
 }
 
-func texts(networks []net.IPNet) (all []string) {
-	for _, network := range networks {
-		all = append(all, network.String())
-	}
+func texts(networks []net.IPNet) []string {
+	all := lists.Map(networks, func(network net.IPNet) string { return network.String() })
 	return slices.Sorted(slices.Values(all))
 }
 

@@ -9,6 +9,7 @@ import (
 	"github.com/google/nftables/expr"
 	"golang.org/x/sys/unix"
 
+	"github.com/corebox-os/corebox/pkg/base/lists"
 	"github.com/corebox-os/corebox/pkg/base/nft"
 	"github.com/corebox-os/corebox/pkg/base/ruleset"
 	"github.com/corebox-os/corebox/pkg/node/tunnel"
@@ -101,11 +102,8 @@ func (w writer) addSets(c tunnel.Config, outside []uint16) error {
 }
 
 // floatingAddresses is the same for any holders, so a failover writes no table.
-func floatingAddresses(c tunnel.Config) (all []netip.Addr) {
-	for _, f := range c.Floating {
-		all = append(all, f.Address)
-	}
-	return all
+func floatingAddresses(c tunnel.Config) []netip.Addr {
+	return lists.Map(c.Floating, func(f tunnel.Floating) netip.Addr { return f.Address })
 }
 
 // addAddresses leaves out those of the other family.

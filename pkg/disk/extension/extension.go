@@ -9,8 +9,9 @@ import (
 	"fmt"
 	"io/fs"
 	"regexp"
-	"slices"
 	"strings"
+
+	"github.com/corebox-os/corebox/pkg/base/lists"
 )
 
 // Paths from the top of a root.
@@ -86,19 +87,12 @@ func ReadCatalog(root fs.FS) (Catalog, error) {
 
 // Find returns the extension with a name.
 func (c Catalog) Find(name string) (Extension, bool) {
-	i := slices.IndexFunc(c, func(e Extension) bool { return e.Name == name })
-	if i < 0 {
-		return Extension{}, false
-	}
-	return c[i], true
+	return lists.Find(c, func(e Extension) bool { return e.Name == name })
 }
 
 // Names lists those of the extensions.
-func (c Catalog) Names() (names []string) {
-	for _, e := range c {
-		names = append(names, e.Name)
-	}
-	return names
+func (c Catalog) Names() []string {
+	return lists.Map(c, func(e Extension) string { return e.Name })
 }
 
 // CheckName admits the names that are safe in a path and in a URL.

@@ -15,6 +15,8 @@ import (
 	"fmt"
 	"slices"
 	"unicode/utf16"
+
+	"github.com/corebox-os/corebox/pkg/base/lists"
 )
 
 // Align is where partitions begin and end: a multiple of every erase block and stripe
@@ -83,10 +85,7 @@ func (t *Table) FindType(kind GUID) (Partition, bool) {
 }
 
 func (t *Table) find(match func(Partition) bool) (Partition, bool) {
-	if i := slices.IndexFunc(t.Partitions, match); i >= 0 {
-		return t.Partitions[i], true
-	}
-	return Partition{}, false
+	return lists.Find(t.Partitions, match)
 }
 
 // Add places a partition of size bytes behind all others and numbers it; with size 0 it

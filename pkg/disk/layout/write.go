@@ -149,12 +149,7 @@ func same(r io.ReaderAt, old []byte, at int64) bool {
 }
 
 func zero(b []byte) bool {
-	for _, c := range b {
-		if c != 0 {
-			return false
-		}
-	}
-	return true
+	return bytes.Count(b, []byte{0}) == len(b)
 }
 
 // part is a disk from a byte on.

@@ -1,6 +1,10 @@
 package mirror
 
-import "slices"
+import (
+	"slices"
+
+	"github.com/corebox-os/corebox/pkg/base/lists"
+)
 
 // A Choice says which halves make the array. The others are not written to.
 type Choice struct {
@@ -15,17 +19,17 @@ type Choice struct {
 // Choose decides by the half of the disk that the firmware has started, and those of all other
 // disks. Where a copy of a disk leaves two candidates, it takes neither.
 func Choose(own Half, others []Half) Choice {
-	all := append([]Half{own}, filter(others, func(h Half) bool { return h.Array == own.Array })...)
+	all := append([]Half{own}, lists.Filter(others, func(h Half) bool { return h.Array == own.Array })...)
 	lead, passed := own, []Half(nil)
-	for len(filter(all, lead.inStep)) == 0 && len(passed) < len(all) {
-		newer := filter(all, func(h Half) bool { return h.Supersedes(lead) })
+	for len(lists.Filter(all, lead.inStep)) == 0 && len(passed) < len(all) {
+		newer := lists.Filter(all, func(h Half) bool { return h.Supersedes(lead) })
 		if len(newer) != 1 {
 			break
 		}
 		lead, passed = newer[0], append(passed, lead)
 	}
 	c := Choice{Halves: []Half{lead}}
-	partners := filter(all, lead.inStep)
+	partners := lists.Filter(all, lead.inStep)
 	if len(partners) == 1 {
 		c.Halves = append(c.Halves, partners[0])
 	}
@@ -45,7 +49,3 @@ func Choose(own Half, others []Half) Choice {
 }
 
 func (h Half) isOnDiskOf(other Half) bool { return h.Disk == other.Disk }
-
-func filter(halves []Half, keep func(Half) bool) []Half {
-	return slices.DeleteFunc(slices.Clone(halves), func(h Half) bool { return !keep(h) })
-}

@@ -7,6 +7,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/corebox-os/corebox/pkg/base/lists"
 	"github.com/corebox-os/corebox/pkg/testbed/need"
 )
 
@@ -67,7 +68,7 @@ func TestNoHistoryLosesAWrite(t *testing.T) {
 		data := map[string]string{}
 		for boot := range 12 {
 			own := halves[random.IntN(len(halves))]
-			others := filter(halves, func(h Half) bool { return h.Disk != own.Disk && random.IntN(3) > 0 })
+			others := lists.Filter(halves, func(h Half) bool { return h.Disk != own.Disk && random.IntN(3) > 0 })
 			c := Choose(own, others)
 			used := data[c.Halves[0].Disk]
 			for _, h := range c.Halves {

@@ -7,6 +7,8 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
+
+	"github.com/corebox-os/corebox/pkg/base/lists"
 )
 
 // A Node is the root directory of a running node, or of a test's imitation of one.
@@ -164,21 +166,12 @@ func stateOf(flags []string) DiskState {
 
 // Find returns the disk with a path.
 func (s Status) Find(path string) (Disk, bool) {
-	i := slices.IndexFunc(s.Disks, func(d Disk) bool { return d.Path == path })
-	if i < 0 {
-		return Disk{}, false
-	}
-	return s.Disks[i], true
+	return lists.Find(s.Disks, func(d Disk) bool { return d.Path == path })
 }
 
 // Count returns how many disks are in a state.
-func (s Status) Count(state DiskState) (count int) {
-	for _, d := range s.Disks {
-		if d.State == state {
-			count++
-		}
-	}
-	return count
+func (s Status) Count(state DiskState) int {
+	return lists.Count(s.Disks, func(d Disk) bool { return d.State == state })
 }
 
 // Problem returns nil if the node would survive the loss of either disk.

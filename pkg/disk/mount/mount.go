@@ -4,6 +4,7 @@
 package mount
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"io/fs"
@@ -111,9 +112,7 @@ func makeTarget(r Request) error {
 	if err != nil {
 		return fmt.Errorf("the mode of x-mount.mkdir is not octal: %s", mode)
 	}
-	if bits == 0 {
-		bits = 0o755
-	}
+	bits = cmp.Or(bits, 0o755)
 	return os.MkdirAll(r.Target, fs.FileMode(bits))
 }
 

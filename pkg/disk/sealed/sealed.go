@@ -19,6 +19,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/corebox-os/corebox/pkg/base/lists"
 	"github.com/corebox-os/corebox/pkg/disk/dm"
 	"github.com/corebox-os/corebox/pkg/disk/ext4"
 	"github.com/corebox-os/corebox/pkg/disk/luks"
@@ -136,11 +137,8 @@ func (v *Volume) Access() Access { return v.token.Access }
 func (v *Volume) Ticket() string { return v.token.Ticket }
 
 // Policies returns those that the node key claims to be sealed to. The first is the main one.
-func (v *Volume) Policies() (policies []tpm.Policy) {
-	for _, s := range v.token.Seals {
-		policies = append(policies, s.Policy)
-	}
-	return policies
+func (v *Volume) Policies() []tpm.Policy {
+	return lists.Map(v.token.Seals, func(s tpm.Sealed) tpm.Policy { return s.Policy })
 }
 
 // Unlock opens the volume with the recovery key, or with any key that cryptsetup has added.

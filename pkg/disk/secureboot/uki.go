@@ -7,6 +7,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/corebox-os/corebox/pkg/base/lists"
 	"github.com/corebox-os/corebox/pkg/disk/extension"
 	"github.com/corebox-os/corebox/pkg/disk/kargs"
 	"github.com/corebox-os/corebox/pkg/disk/uki"
@@ -94,12 +95,7 @@ func (k *Keys) prepareUKI(image []byte, o SignOptions) ([]byte, error) {
 
 // find returns the first section with a name, or nil.
 func find(sections []uki.Section, name string) []byte {
-	for _, s := range sections {
-		if s.Name == name {
-			return s.Data
-		}
-	}
-	return nil
+	return lists.First(sections, func(s uki.Section) bool { return s.Name == name }).Data
 }
 
 // cutProfile splits before the first .profile.

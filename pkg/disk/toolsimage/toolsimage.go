@@ -8,6 +8,7 @@
 package toolsimage
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -67,10 +68,7 @@ func (c Command) runInNamespace(ctx context.Context) error {
 	if err := unix.Mount("", "/", "", unix.MS_REC|unix.MS_SLAVE, ""); err != nil {
 		return fmt.Errorf("cannot make the mount namespace private: %w", err)
 	}
-	root := c.Root
-	if root == "" {
-		root = "/"
-	}
+	root := cmp.Or(c.Root, "/")
 	image := filepath.Join(root, Path)
 	dir := filepath.Dir(image)
 	if err := mountImage(image, dir); err != nil {

@@ -8,6 +8,7 @@ import (
 	"slices"
 	"sync"
 
+	"github.com/corebox-os/corebox/pkg/base/lists"
 	"github.com/corebox-os/corebox/pkg/kv/internal/mvcc"
 )
 
@@ -42,11 +43,7 @@ func (s *sums) forget() {
 func (s *sums) find(at int64) (sum, bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	i := slices.IndexFunc(s.last, func(one sum) bool { return one.at == at })
-	if i < 0 {
-		return sum{}, false
-	}
-	return s.last[i], true
+	return lists.Find(s.last, func(one sum) bool { return one.at == at })
 }
 
 // HashKV returns a checksum of all versions up to revision rev, 0 for the newest, and the

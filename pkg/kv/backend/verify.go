@@ -150,20 +150,6 @@ func checkVersion(tx *bbolt.Tx) error {
 	return nil
 }
 
-// AcceptDamage gives a file with a wrong checksum a right one, whatever its records now say.
-// A file with a damaged structure stays unreadable.
-func AcceptDamage(path string) error {
-	found, err := inspect(path, nil)
-	if !errors.Is(err, errChecksum) {
-		return err
-	}
-	db, err := openFile(path)
-	if err != nil {
-		return err
-	}
-	return errors.Join(adopt(db, found.sum), db.close())
-}
-
 // adopt completes a file that is new or that another program wrote last. sum is of its records.
 func adopt(db *file, sum uint64) error {
 	return update(db, func(w *writer) error {

@@ -124,10 +124,6 @@ func TestForeignWrites(t *testing.T) {
 	if _, err := Open(path); !errors.Is(err, ErrDamaged) {
 		t.Fatalf("a change without a log entry: %v", err)
 	}
-	require.NoError(t, AcceptDamage(path))
-	if got := open(t, path).Get(Roles, "a"); string(got) != "2" {
-		t.Errorf("salvaged %q", got)
-	}
 }
 
 func TestDefragmentKeepsDamageVisible(t *testing.T) {

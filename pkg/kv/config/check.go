@@ -1,6 +1,7 @@
 package config
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"net"
@@ -9,20 +10,16 @@ import (
 	"strings"
 	"time"
 
+	"github.com/corebox-os/corebox/pkg/base/lists"
 	"github.com/corebox-os/corebox/pkg/base/span"
 )
 
 // finish derives what was not given and refuses what cannot be.
 func (r *reader) finish() error {
-	if r.Dir == "" {
-		r.Dir = r.Name + ".etcd"
-	}
+	r.Dir = cmp.Or(r.Dir, r.Name+".etcd")
 	finds := r.Discovery.URL != "" || len(r.Discovery.Endpoints) > 0 || r.Discovery.Domain != ""
 	if r.InitialCluster == "" && !finds {
-		var all []string
-		for _, u := range r.AdvertisePeer.Strings() {
-			all = append(all, r.Name+"="+u)
-		}
+		all := lists.Map(r.AdvertisePeer.Strings(), func(u string) string { return r.Name + "=" + u })
 		r.InitialCluster = strings.Join(all, ",")
 	}
 	if r.isGiven("listen-client-urls") && !r.isGiven("advertise-client-urls") && r.File == "" {

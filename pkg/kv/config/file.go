@@ -8,6 +8,8 @@ import (
 	"time"
 
 	"go.yaml.in/yaml/v3"
+
+	"github.com/corebox-os/corebox/pkg/base/lists"
 )
 
 // file reads etcd's YAML. Its keys are the names of the options; some stand in sections.
@@ -94,10 +96,7 @@ func nameOfKey(key string) string {
 // plain returns a value as it would stand on the command line.
 func plain(o Option, value *yaml.Node) string {
 	if value.Kind == yaml.SequenceNode {
-		var all []string
-		for _, one := range value.Content {
-			all = append(all, one.Value)
-		}
+		all := lists.Map(value.Content, func(one *yaml.Node) string { return one.Value })
 		return strings.Join(all, ",")
 	}
 	if value.Tag == "!!null" {

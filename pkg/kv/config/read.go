@@ -6,6 +6,8 @@ import (
 	"fmt"
 	"io"
 	"strings"
+
+	"github.com/corebox-os/corebox/pkg/base/lists"
 )
 
 // ErrHelp is returned when the arguments ask for help.
@@ -49,12 +51,7 @@ func newReader() *reader {
 }
 
 func (r *reader) find(name string) (Option, bool) {
-	for _, o := range r.options {
-		if o.Name == name {
-			return o, true
-		}
-	}
-	return Option{}, false
+	return lists.Find(r.options, func(o Option) bool { return o.Name == name })
 }
 
 func (r *reader) isGiven(name string) bool { return r.IsGiven(name) }

@@ -7,6 +7,8 @@ import (
 	"net/url"
 	"slices"
 	"strings"
+
+	"github.com/corebox-os/corebox/pkg/base/lists"
 )
 
 // URLs is a list of addresses, sorted, as http://HOST:PORT, https://HOST:PORT or
@@ -58,11 +60,7 @@ func (u URLs) String() string { return strings.Join(u.Strings(), ",") }
 
 // Strings returns the addresses as text.
 func (u URLs) Strings() []string {
-	var all []string
-	for _, one := range u {
-		all = append(all, one.String())
-	}
-	return all
+	return lists.Map(u, (*url.URL).String)
 }
 
 func mustURLs(text string) URLs {

@@ -11,6 +11,7 @@ import (
 	"os"
 	"strings"
 
+	"github.com/corebox-os/corebox/pkg/base/lists"
 	"github.com/corebox-os/corebox/pkg/kv/config"
 	"github.com/corebox-os/corebox/pkg/kv/internal/discovery"
 )
@@ -18,10 +19,7 @@ import (
 // firstMembers returns who begins the cluster, as --initial-cluster has it.
 func (s *service) firstMembers(ctx context.Context) (string, error) {
 	c, d := s.config, s.config.Discovery
-	var self []string
-	for _, u := range c.AdvertisePeer.Strings() {
-		self = append(self, c.Name+"="+u)
-	}
+	self := lists.Map(c.AdvertisePeer.Strings(), func(u string) string { return c.Name + "=" + u })
 	switch {
 	case d.URL != "":
 		transport := &http.Transport{Proxy: http.ProxyFromEnvironment}

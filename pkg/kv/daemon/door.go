@@ -102,8 +102,7 @@ func (d *door) reject(conn *tls.Conn, err error) {
 		log.Debug("connection closed before the TLS handshake completed")
 		return
 	}
-	var noTLS tls.RecordHeaderError
-	if errors.As(err, &noTLS) && noTLS.Conn != nil {
+	if noTLS, ok := errors.AsType[tls.RecordHeaderError](err); ok && noTLS.Conn != nil {
 		io.WriteString(noTLS.Conn, "HTTP/1.0 400 Bad Request\r\n\r\nthis port requires TLS: use https\n")
 	}
 	if certs := conn.ConnectionState().PeerCertificates; len(certs) > 0 {

@@ -1,6 +1,7 @@
 package daemon
 
 import (
+	"cmp"
 	"compress/gzip"
 	"encoding/json"
 	"errors"
@@ -36,9 +37,7 @@ func openRotating(path, options string) (*rotating, error) {
 	if err := json.Unmarshal([]byte(options), &r.rotation); err != nil {
 		return nil, fmt.Errorf("improperly formatted log rotation config: %w", err)
 	}
-	if r.MaxSize == 0 {
-		r.MaxSize = 100
-	}
+	r.MaxSize = cmp.Or(r.MaxSize, 100)
 	return r, r.open()
 }
 

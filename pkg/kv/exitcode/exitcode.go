@@ -45,8 +45,7 @@ func With(code int, err error) error {
 
 // Code returns the code of err, Failure when it has none.
 func Code(err error) int {
-	var coded *Error
-	if errors.As(err, &coded) {
+	if coded, ok := errors.AsType[*Error](err); ok {
 		return coded.Code
 	}
 	return Failure

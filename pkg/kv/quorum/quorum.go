@@ -12,6 +12,8 @@ import (
 
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	clientv3 "go.etcd.io/etcd/client/v3"
+
+	"github.com/corebox-os/corebox/pkg/base/clock"
 )
 
 const (
@@ -37,10 +39,8 @@ func Follow(ctx context.Context, client *clientv3.Client, key string) (stop func
 	var following sync.WaitGroup
 	following.Go(func() {
 		for {
-			select {
-			case <-ctx.Done():
+			if !clock.Sleep(ctx, interval) {
 				return
-			case <-time.After(interval):
 			}
 			next := ready(ctx, client, all, key)
 			overridden := !slices.Equal(client.Endpoints(), chosen)

@@ -1,6 +1,7 @@
 package server
 
 import (
+	"cmp"
 	"crypto/tls"
 	"fmt"
 	"net"
@@ -74,12 +75,12 @@ type Config struct {
 }
 
 func (c Config) withDefaults() Config {
-	set(&c.Name, "default")
-	set(&c.Token, "etcd-cluster")
-	set(&c.Heartbeat, 100*time.Millisecond)
-	set(&c.Election, time.Second)
-	set(&c.Quota, 2<<30)
-	set(&c.MemoryQuota, defaultMemoryQuota())
+	c.Name = cmp.Or(c.Name, "default")
+	c.Token = cmp.Or(c.Token, "etcd-cluster")
+	c.Heartbeat = cmp.Or(c.Heartbeat, 100*time.Millisecond)
+	c.Election = cmp.Or(c.Election, time.Second)
+	c.Quota = cmp.Or(c.Quota, 2<<30)
+	c.MemoryQuota = cmp.Or(c.MemoryQuota, defaultMemoryQuota())
 	if c.disk == nil {
 		c.disk = diskSpace
 	}
@@ -93,13 +94,6 @@ func (c Config) withDefaults() Config {
 		c.InitialCluster = map[string][]string{c.Name: c.PeerURLs}
 	}
 	return c
-}
-
-func set[T comparable](value *T, unless T) {
-	var zero T
-	if *value == zero {
-		*value = unless
-	}
 }
 
 // first returns the cluster that the configuration describes, as all its first members

@@ -14,6 +14,7 @@ import (
 	"google.golang.org/grpc/status"
 
 	"github.com/corebox-os/corebox/pkg/base/atomicfile"
+	"github.com/corebox-os/corebox/pkg/base/tasks"
 	"github.com/corebox-os/corebox/pkg/kv/internal/apply"
 	"github.com/corebox-os/corebox/pkg/kv/internal/mvcc"
 )
@@ -29,10 +30,7 @@ func (s *Server) Damage() error { return s.backend.Damage() }
 func (s *Server) foundDamage(err error) {
 	s.config.Log.WithError(err).Error("found damage in the database")
 	for _, waiting := range []chan struct{}{s.sawDamage, s.needsRepair} {
-		select {
-		case waiting <- struct{}{}:
-		default:
-		}
+		tasks.Wake(waiting)
 	}
 }
 

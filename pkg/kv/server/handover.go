@@ -4,10 +4,10 @@ import (
 	"context"
 	"errors"
 	"slices"
-	"time"
 
 	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
 
+	"github.com/corebox-os/corebox/pkg/base/clock"
 	"github.com/corebox-os/corebox/pkg/kv/internal/cluster"
 	"github.com/corebox-os/corebox/pkg/kv/internal/peer"
 )
@@ -98,9 +98,7 @@ func (s *Server) swapVote(ctx context.Context, successor uint64) error {
 		if reports, _ := s.poll(ctx); reports[successor].Applied >= promoted {
 			break
 		}
-		select {
-		case <-time.After(s.config.Heartbeat):
-		case <-ctx.Done():
+		if !clock.Sleep(ctx, s.config.Heartbeat) {
 			return ctxError(ctx)
 		}
 	}

@@ -9,6 +9,7 @@ import (
 	"path/filepath"
 
 	"github.com/corebox-os/corebox/pkg/base/atomicfile"
+	"github.com/corebox-os/corebox/pkg/base/jsonfile"
 	"github.com/corebox-os/corebox/pkg/kv/internal/cluster"
 )
 
@@ -45,13 +46,10 @@ func Exists(dir string) bool {
 
 // readIdentity returns nil when there is none.
 func readIdentity(dir string) (*identity, error) {
-	data, err := os.ReadFile(identityFile(dir))
+	me := &identity{}
+	err := jsonfile.Read(identityFile(dir), me)
 	if errors.Is(err, os.ErrNotExist) {
 		return nil, nil
-	}
-	me := &identity{}
-	if err == nil {
-		err = json.Unmarshal(data, me)
 	}
 	if err == nil && me.Sum != 0 && me.Sum != me.checksum() {
 		err = errors.New("it does not match its checksum")

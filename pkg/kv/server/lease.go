@@ -11,6 +11,7 @@ import (
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
+	"github.com/corebox-os/corebox/pkg/base/clock"
 	"github.com/corebox-os/corebox/pkg/kv/internal/lease"
 )
 
@@ -139,9 +140,7 @@ func (s *Server) callLeader(ctx context.Context, leader uint64, path string, req
 	watcher.Go(func() {
 		defer cancel()
 		for s.Leader() == leader {
-			select {
-			case <-time.After(s.config.Heartbeat):
-			case <-ctx.Done():
+			if !clock.Sleep(ctx, s.config.Heartbeat) {
 				return
 			}
 		}

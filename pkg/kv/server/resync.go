@@ -2,7 +2,6 @@ package server
 
 import (
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"maps"
@@ -17,6 +16,8 @@ import (
 	"google.golang.org/grpc/status"
 
 	"github.com/corebox-os/corebox/pkg/base/atomicfile"
+	"github.com/corebox-os/corebox/pkg/base/clock"
+	"github.com/corebox-os/corebox/pkg/base/jsonfile"
 	"github.com/corebox-os/corebox/pkg/kv/backend"
 	"github.com/corebox-os/corebox/pkg/kv/internal/wal"
 )
@@ -129,11 +130,8 @@ func (s *Server) resync(damage *DamageError) (bool, error) {
 		s.config.Log.WithError(err).Warn("cannot get a new copy from the peers")
 		return false, nil
 	}
-	data, err := json.Marshal(identity{Cluster: place.Cluster, Member: place.Member, Restored: place.Restored, Peers: place.Peers})
-	if err != nil {
-		return false, err
-	}
-	if err := atomicfile.Write(s.file(resyncFile), data, 0o600); err != nil {
+	next := identity{Cluster: place.Cluster, Member: place.Member, Restored: place.Restored, Peers: place.Peers}
+	if err := jsonfile.Write(s.file(resyncFile), next, 0o600); err != nil {
 		return false, err
 	}
 	return s.finishResync()
@@ -172,9 +170,7 @@ func (s *Server) askForNewSeat(urls []string) (*seat, error) {
 		if place != nil {
 			return place, nil
 		}
-		select {
-		case <-time.After(s.config.Heartbeat):
-		case <-ctx.Done():
+		if !clock.Sleep(ctx, s.config.Heartbeat) {
 			return nil, errors.Join(errors.New("no quorum of them has agreed"), err)
 		}
 	}
@@ -182,13 +178,10 @@ func (s *Server) askForNewSeat(urls []string) (*seat, error) {
 
 // finishResync reports whether there was one. It can be repeated after a crash at any point.
 func (s *Server) finishResync() (bool, error) {
-	data, err := os.ReadFile(s.file(resyncFile))
+	var next identity
+	err := jsonfile.Read(s.file(resyncFile), &next)
 	if errors.Is(err, os.ErrNotExist) || errors.Is(err, syscall.ENOTDIR) || errors.Is(err, os.ErrPermission) { // identify reports those
 		return false, nil
-	}
-	var next identity
-	if err == nil {
-		err = json.Unmarshal(data, &next)
 	}
 	if err == nil {
 		err = s.become(next)

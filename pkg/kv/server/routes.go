@@ -1,6 +1,7 @@
 package server
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"net/http"
@@ -44,9 +45,7 @@ func jsonOf(value func() any) http.Handler {
 // Versions returns what this member and its cluster speak, in etcd's numbers.
 func (s *Server) Versions() version.Versions {
 	v := version.Versions{Server: version.Version, Cluster: s.Cluster().Version, Storage: backend.StorageVersion}
-	if v.Cluster == "" {
-		v.Cluster = "not_decided"
-	}
+	v.Cluster = cmp.Or(v.Cluster, "not_decided")
 	return v
 }
 

@@ -14,6 +14,7 @@ import (
 	"google.golang.org/grpc/status"
 	"google.golang.org/protobuf/proto"
 
+	"github.com/corebox-os/corebox/pkg/base/clock"
 	"github.com/corebox-os/corebox/pkg/kv/internal/apply"
 	"github.com/corebox-os/corebox/pkg/kv/internal/mvcc"
 	"github.com/corebox-os/corebox/pkg/kv/internal/peer"
@@ -43,10 +44,7 @@ func (s *Server) sendSnapshot(m *raftpb.Message) {
 	case errors.Is(err, errFile), errors.Is(err, errBusy):
 		pause = s.config.Election
 	}
-	select {
-	case <-time.After(pause):
-	case <-ctx.Done():
-	}
+	clock.Sleep(ctx, pause)
 	s.call(s.ctx, func() { s.replica.SnapshotSent(m.GetTo(), err == nil) })
 }
 

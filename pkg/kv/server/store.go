@@ -8,6 +8,7 @@ import (
 
 	"go.etcd.io/raft/v3/raftpb"
 
+	"github.com/corebox-os/corebox/pkg/base/tasks"
 	"github.com/corebox-os/corebox/pkg/kv/backend"
 )
 
@@ -142,10 +143,7 @@ func (s *Server) flushed(done flush) error {
 	s.storedIndex = done.index
 	s.synced()
 	s.watchQuota()
-	select {
-	case s.wrote <- struct{}{}:
-	default:
-	}
+	tasks.Wake(s.wrote)
 	keep := uint64(behind)
 	if len(s.Members()) == 1 {
 		keep = 0

@@ -45,7 +45,7 @@ func TestWhichMemberIsBelievedWhenDialed(t *testing.T) {
 			if err != nil {
 				t.Fatal(err)
 			}
-			response, err := peer.NewTransport(dialing.Client(), time.Minute).RoundTrip(request)
+			response, err := peer.TransportFrom(nil, dialing.Client(), time.Minute).RoundTrip(request)
 			if err == nil {
 				_ = response.Body.Close()
 			}

@@ -60,7 +60,8 @@ func (l line) takes(certificate *ssh.Certificate, user string) bool {
 	return slices.ContainsFunc(wanted, func(name string) bool { return name != "" && slices.Contains(certificate.ValidPrincipals, name) })
 }
 
-// FindPrincipal is the function FindPrincipal for this login.
+// FindPrincipal is Find for an AuthorizedPrincipalsFile, whose lines have options and a name. The
+// first line with one of a certificate's principals decides.
 func (l Login) FindPrincipal(text []byte, principals []string) (Rights, error) {
 	for number, raw := range lines(text) {
 		name, options := splitPrincipal(string(raw))

@@ -3,7 +3,6 @@ package authorized
 import (
 	"net/netip"
 	"testing"
-	"time"
 
 	"golang.org/x/crypto/ssh"
 )
@@ -54,7 +53,7 @@ func TestAnExcludedHostNameAdmitsNobodyWithUseDNS(t *testing.T) {
 
 func TestOnlyAListedPrincipalIsAdmitted(t *testing.T) {
 	for text, admits := range map[string]bool{"other\nteam # why": true, "other": false, "# team": false, "team other": false, "no-fun team\nteam": false} {
-		if _, err := FindPrincipal([]byte(text), []string{"a", "team"}, netip.Addr{}, time.Time{}); (err == nil) != admits {
+		if _, err := (Login{}).FindPrincipal([]byte(text), []string{"a", "team"}); (err == nil) != admits {
 			t.Errorf("%q: %v", text, err)
 		}
 	}

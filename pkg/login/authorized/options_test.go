@@ -53,12 +53,12 @@ func TestOptionsOfAPrincipal(t *testing.T) {
 		`from="192.0.2.0/24"`:                             nil,
 		"cert-authority":                                  nil,
 	} {
-		got, err := FindPrincipal([]byte(options+" team\n"), []string{"team"}, netip.MustParseAddr("10.1.2.3"), now)
+		got, err := Login{From: netip.MustParseAddr("10.1.2.3"), Now: now}.FindPrincipal([]byte(options+" team\n"), []string{"team"})
 		if (err != nil) != (want == nil) || want != nil && !reflect.DeepEqual(got, *want) {
 			t.Errorf("%s: got %+v, %v; want %+v", options, got, err, want)
 		}
 	}
-	if _, err := FindPrincipal([]byte("\n# nobody\n"), []string{""}, netip.Addr{}, now); err == nil {
+	if _, err := (Login{Now: now}).FindPrincipal([]byte("\n# nobody\n"), []string{""}); err == nil {
 		t.Error("an empty line admits the empty principal")
 	}
 }

@@ -4,17 +4,9 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
-	"net/netip"
 	"slices"
 	"strings"
-	"time"
 )
-
-// FindPrincipal is Find for an AuthorizedPrincipalsFile, whose lines have options and a name. The
-// first line with one of a certificate's principals decides.
-func FindPrincipal(text []byte, principals []string, from netip.Addr, now time.Time) (Rights, error) {
-	return Login{From: from, Now: now}.FindPrincipal(text, principals)
-}
 
 // splitOptions splits at the commas outside quotes.
 func splitOptions(text string) (options []string) {

@@ -15,6 +15,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/corebox-os/corebox/pkg/base/account"
+	"github.com/corebox-os/corebox/pkg/base/lists"
 	"github.com/corebox-os/corebox/pkg/base/tty"
 	"github.com/corebox-os/corebox/pkg/login/sudopolicy"
 )
@@ -88,10 +89,7 @@ func enterAs(person sudopolicy.Person, dir string) error {
 	if os.Geteuid() != 0 {
 		return os.Chdir(dir)
 	}
-	var groups []int
-	for _, group := range person.Groups {
-		groups = append(groups, int(group.GID))
-	}
+	groups := lists.Map(person.Groups, func(group account.Group) int { return int(group.GID) })
 	enter := func() error {
 		if err := unix.Setgroups(groups); err != nil {
 			return err

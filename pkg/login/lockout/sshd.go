@@ -9,6 +9,7 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/corebox-os/corebox/pkg/base/lists"
 	"github.com/corebox-os/corebox/pkg/login/sshconfig"
 	"github.com/corebox-os/corebox/pkg/model/firewall/rules"
 )
@@ -134,11 +135,8 @@ func parseEndpoint(e sshconfig.Endpoint) listener {
 	return s
 }
 
-func (n Node) listeners() (all []listener) {
-	for _, e := range n.SSHD {
-		all = append(all, parseEndpoint(e))
-	}
-	return all
+func (n Node) listeners() []listener {
+	return lists.Map(n.SSHD, parseEndpoint)
 }
 
 func (s listener) serves(address netip.Addr) bool {

@@ -199,8 +199,7 @@ func (j *job) launch() (err error) {
 
 // fail says that the program could not be started, as a shell would.
 func (j *job) fail(err error) {
-	var pathErr *fs.PathError
-	if errors.As(err, &pathErr) {
+	if pathErr, ok := errors.AsType[*fs.PathError](err); ok {
 		err = pathErr.Err
 	}
 	fmt.Fprintf(j.channel.Stderr(), "sshd: cannot run %s: %v\r\n", j.cmd.Path, err)

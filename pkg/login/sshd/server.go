@@ -33,6 +33,8 @@ import (
 
 	"github.com/sirupsen/logrus"
 
+	"github.com/corebox-os/corebox/pkg/base/clock"
+	"github.com/corebox-os/corebox/pkg/base/tasks"
 	"github.com/corebox-os/corebox/pkg/login/internal/door"
 	"github.com/corebox-os/corebox/pkg/login/sshconfig"
 )
@@ -74,10 +76,7 @@ func (s *Server) serve(ctx context.Context, l *lobby, listener net.Listener) err
 			return err
 		case err != nil: // out of files or memory: let some connections end
 			s.Log.WithError(err).Warn("cannot accept a connection")
-			select {
-			case <-ctx.Done():
-			case <-time.After(time.Second):
-			}
+			clock.Sleep(ctx, time.Second)
 		default:
 			l.current().admit(l, conn.(*net.TCPConn))
 		}
@@ -159,10 +158,7 @@ func (l *lobby) await(id door.ID, from netip.Addr, report *os.File) (hasLoggedIn
 	outcome := make([]byte, 1)
 	report.Read(outcome)
 	if outcome[0] == reportWelcome {
-		select {
-		case l.loggedIn <- struct{}{}:
-		default:
-		}
+		tasks.Wake(l.loggedIn)
 	}
 	l.Lock()
 	defer l.Unlock()

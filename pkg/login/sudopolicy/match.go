@@ -19,6 +19,7 @@ import (
 
 	"github.com/corebox-os/corebox/pkg/base/account"
 	"github.com/corebox-os/corebox/pkg/base/glob"
+	"github.com/corebox-os/corebox/pkg/base/lists"
 	"github.com/corebox-os/corebox/pkg/base/posixre"
 )
 
@@ -77,12 +78,7 @@ func (p *Policy) opaqueIn(kind aliasKind, list ...member) string {
 	if !p.hasOpaque {
 		return ""
 	}
-	for _, m := range p.expand(kind, list...) {
-		if m.opaque != "" {
-			return m.opaque
-		}
-	}
-	return ""
+	return lists.First(p.expand(kind, list...), func(m member) bool { return m.opaque != "" }).opaque
 }
 
 // A Person is a user with their groups, the primary one included.

@@ -7,6 +7,8 @@ import (
 	"maps"
 	"slices"
 	"strings"
+
+	"github.com/corebox-os/corebox/pkg/base/lists"
 )
 
 // Labels select nodes for groups.
@@ -17,10 +19,7 @@ const Max = 64
 
 // String returns KEY=VALUE pairs, sorted and separated by commas.
 func (l Labels) String() string {
-	var pairs []string
-	for _, key := range slices.Sorted(maps.Keys(l)) {
-		pairs = append(pairs, key+"="+l[key])
-	}
+	pairs := lists.Map(slices.Sorted(maps.Keys(l)), func(key string) string { return key + "=" + l[key] })
 	return strings.Join(pairs, ",")
 }
 

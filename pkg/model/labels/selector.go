@@ -4,6 +4,8 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+
+	"github.com/corebox-os/corebox/pkg/base/lists"
 )
 
 const maxTerms = 16
@@ -61,11 +63,7 @@ func (t term) String() string {
 }
 
 func (s Selector) String() string {
-	var terms []string
-	for _, t := range s {
-		terms = append(terms, t.String())
-	}
-	return strings.Join(terms, ",")
+	return strings.Join(lists.Map(s, term.String), ",")
 }
 
 // MarshalText implements encoding.TextMarshaler.

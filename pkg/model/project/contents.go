@@ -5,6 +5,8 @@ import (
 	"maps"
 	"path"
 	"strings"
+
+	"github.com/corebox-os/corebox/pkg/base/lists"
 )
 
 // This file has what a plan reads of the settings that a service has for other programs than ours.
@@ -59,10 +61,5 @@ func (s Service) SourceOfFile(name string) FileSource {
 
 // sumAt takes the Path of a File, and returns nil if there is none.
 func (s Service) sumAt(name string) []byte {
-	for _, f := range s.Sums() {
-		if f.Path == name {
-			return f.Data
-		}
-	}
-	return nil
+	return lists.First(s.Sums(), func(f File) bool { return f.Path == name }).Data
 }

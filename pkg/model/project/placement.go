@@ -4,6 +4,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/corebox-os/corebox/pkg/base/lists"
 	"github.com/corebox-os/corebox/pkg/model/codec"
 	"github.com/corebox-os/corebox/pkg/model/labels"
 )
@@ -73,10 +74,7 @@ func shortID(id string) string { return id[:min(len(id), 12)] }
 // StopAllBut returns the step towards a document that starts nothing, and leaves a node only the
 // services with these definitions.
 func StopAllBut(document string, definitionIDs []string) AssignmentRef {
-	var short []string
-	for _, id := range definitionIDs {
-		short = append(short, shortID(id))
-	}
+	short := lists.Map(definitionIDs, shortID)
 	slices.Sort(short)
 	return AssignmentRef{Document: document, Partial: true, Kept: strings.Join(slices.Compact(short), ",")}
 }

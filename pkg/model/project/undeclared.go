@@ -4,6 +4,8 @@ import (
 	"path"
 	"slices"
 	"strings"
+
+	"github.com/corebox-os/corebox/pkg/base/lists"
 )
 
 // A Compose file does not say whether a service writes to a file of the project that is only not marked read-only, or
@@ -37,9 +39,6 @@ func (s Service) MayHaveData() bool { return len(s.Data)+len(s.UndeclaredMounts(
 func (s Service) InheritsOnlyUndeclared() bool { return s.Inherited != nil && len(s.SavedData()) == 0 }
 
 // NamesOf returns the names of some services.
-func NamesOf(services []Service) (names []string) {
-	for _, s := range services {
-		names = append(names, s.Name)
-	}
-	return names
+func NamesOf(services []Service) []string {
+	return lists.Map(services, func(s Service) string { return s.Name })
 }

@@ -7,6 +7,8 @@ import (
 	"path"
 	"slices"
 	"strings"
+
+	"github.com/corebox-os/corebox/pkg/base/lists"
 )
 
 // A Resource is a network or a volume of a project.
@@ -34,11 +36,8 @@ func (s Service) Volume(key string) Resource {
 }
 
 // Volumes returns the volumes in the service's Resources, sorted by key.
-func (s Service) Volumes() (all []Resource) {
-	for _, key := range slices.Sorted(maps.Keys(s.Resources["volumes"])) {
-		all = append(all, s.Volume(key))
-	}
-	return all
+func (s Service) Volumes() []Resource {
+	return lists.Map(slices.Sorted(maps.Keys(s.Resources["volumes"])), s.Volume)
 }
 
 // VolumeNames fails for a volume that it cannot read, so that a guard misses none.

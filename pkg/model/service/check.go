@@ -1,6 +1,7 @@
 package service
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"net/url"
@@ -47,9 +48,7 @@ func (c *Check) set(text string) error {
 			return fmt.Errorf("the check %s takes no argument", c.Kind)
 		}
 	case CheckHTTP, CheckHTTPS:
-		if c.Argument == "" {
-			c.Argument = "/"
-		}
+		c.Argument = cmp.Or(c.Argument, "/")
 		if _, err := url.ParseRequestURI(c.Argument); err != nil || c.Argument[0] != '/' || strings.ContainsAny(c.Argument, " \t") {
 			return fmt.Errorf("%q is not a path such as /healthz", c.Argument)
 		}

@@ -9,6 +9,8 @@ import (
 	"slices"
 	"sync"
 	"time"
+
+	"github.com/corebox-os/corebox/pkg/base/lists"
 )
 
 const (
@@ -81,11 +83,7 @@ func (in *inhibitors) watch(l *lock, pipe *os.File) {
 func (in *inhibitors) list() []lockInfo {
 	in.mu.Lock()
 	defer in.mu.Unlock()
-	var all []lockInfo
-	for _, l := range in.locks {
-		all = append(all, l.lockInfo)
-	}
-	return all
+	return lists.Map(in.locks, func(l *lock) lockInfo { return l.lockInfo })
 }
 
 // begin refuses new locks, and returns those that delay the shutdown. Only the first call sets

@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/corebox-os/corebox/pkg/base/lists"
 	"github.com/corebox-os/corebox/pkg/node/config/document"
 )
 
@@ -82,11 +83,8 @@ func (c cloud) script(name, unit string, lines []*node) {
 	}
 }
 
-func (c cloud) lines(commands *node) (lines []*node) {
-	for _, command := range c.Items(commands) {
-		lines = append(lines, commands.NewScalar(c.command(command)))
-	}
-	return lines
+func (c cloud) lines(commands *node) []*node {
+	return lists.Map(c.Items(commands), func(command *document.Node) *node { return commands.NewScalar(c.command(command)) })
 }
 
 // command returns shell code: a string is that already, and a list is an argv.
@@ -98,10 +96,7 @@ func (c cloud) command(n *node) string {
 	if n.Kind != document.List {
 		return n.Value()
 	}
-	var words []string
-	for _, word := range n.Children {
-		words = append(words, shellQuote(c.Text(word)))
-	}
+	words := lists.Map(n.Children, func(word *document.Node) string { return shellQuote(c.Text(word)) })
 	return strings.Join(words, " ")
 }
 

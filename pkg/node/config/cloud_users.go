@@ -5,6 +5,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/corebox-os/corebox/pkg/base/lists"
 	"github.com/corebox-os/corebox/pkg/node/config/document"
 )
 
@@ -122,11 +123,7 @@ func names(n *node) []*node {
 	if n.Empty() || n.Kind >= document.List {
 		return oneOrMore(n)
 	}
-	var list []*node
-	for _, name := range strings.Fields(strings.ReplaceAll(n.Text, ",", " ")) {
-		list = append(list, n.NewScalar(name))
-	}
-	return list
+	return lists.Map(strings.Fields(strings.ReplaceAll(n.Text, ",", " ")), n.NewScalar)
 }
 
 // addUnique appends to a list in which Ignition allows no duplicates.

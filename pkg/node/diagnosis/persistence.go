@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/corebox-os/corebox/pkg/base/lists"
 	"github.com/corebox-os/corebox/pkg/base/mountinfo"
 	"github.com/corebox-os/corebox/pkg/disk/mount"
 )
@@ -68,12 +69,7 @@ func isSandbox(m mountinfo.Mount) bool {
 // mountOf returns the mount that a path without links leads to. It goes the kernel's way: from each
 // mount to the child that comes first on the path.
 func mountOf(mounts []mountinfo.Mount, path string) mountinfo.Mount {
-	var onPath []mountinfo.Mount
-	for _, m := range mounts {
-		if m.Path == "/" || strings.HasPrefix(path+"/", m.Path+"/") {
-			onPath = append(onPath, m)
-		}
-	}
+	onPath := lists.Filter(mounts, func(m mountinfo.Mount) bool { return m.Path == "/" || strings.HasPrefix(path+"/", m.Path+"/") })
 	slices.SortStableFunc(onPath, func(a, b mountinfo.Mount) int { return len(a.Path) - len(b.Path) })
 	var top mountinfo.Mount
 	for i := 0; i >= 0 && len(onPath) > 0; {

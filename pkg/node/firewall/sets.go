@@ -11,6 +11,7 @@ import (
 	"github.com/google/nftables"
 	"github.com/google/nftables/binaryutil"
 
+	"github.com/corebox-os/corebox/pkg/base/lists"
 	"github.com/corebox-os/corebox/pkg/base/nft"
 	"github.com/corebox-os/corebox/pkg/model/firewall/rules"
 	"github.com/corebox-os/corebox/pkg/model/labels"
@@ -91,10 +92,7 @@ func byteSet(name string, key nftables.SetDatatype, values ...byte) set {
 }
 
 func portRangeSet(name string, ports []rules.PortRange) set {
-	var spans []span
-	for _, p := range ports {
-		spans = append(spans, span{nft.Port(p.First), nft.Port(p.Last)})
-	}
+	spans := lists.Map(ports, func(p rules.PortRange) span { return span{nft.Port(p.First), nft.Port(p.Last)} })
 	return set{name: name, key: nftables.TypeInetService, interval: true, elements: intervals(spans)}
 }
 

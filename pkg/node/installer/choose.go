@@ -7,6 +7,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/corebox-os/corebox/pkg/base/lists"
 	"github.com/corebox-os/corebox/pkg/disk/fat"
 	"github.com/corebox-os/corebox/pkg/node/source"
 )
@@ -28,15 +29,17 @@ const (
 // Choose returns the disk to install to. If present is set, that disk has corebox already and nothing
 // must be written, to any disk: this is what keeps a host from installing at every boot.
 func (r Rule) Choose(disks []Disk) (d Disk, present bool, err error) {
-	installations := r.oneOfEach(filter(disks, func(d Disk) bool { return d.use.holdsCorebox() }))
-	kept := filter(installations, func(d Disk) bool { return !r.replaces(d) })
+	installations := r.oneOfEach(lists.Filter(disks, func(d Disk) bool { return d.use.holdsCorebox() }))
+	kept := lists.Filter(installations, func(d Disk) bool { return !r.replaces(d) })
 	if len(kept) > 0 {
 		return kept[0], true, nil
 	}
 	if len(installations) > 1 {
 		return Disk{}, false, fmt.Errorf("several disks hold corebox, and a rule may replace only one; %s", list(installations))
 	}
-	matching := func(u use) []Disk { return filter(disks, func(d Disk) bool { return d.use == u && r.matches(d) }) }
+	matching := func(u use) []Disk {
+		return lists.Filter(disks, func(d Disk) bool { return d.use == u && r.matches(d) })
+	}
 	if len(installations) == 1 {
 		return overwrite(installations[0], matching(unreadable))
 	}
@@ -87,16 +90,8 @@ func (r Rule) replaces(d Disk) bool {
 
 func smaller(a, b Disk) int { return cmp.Or(cmp.Compare(a.Size, b.Size), cmp.Compare(a.Name, b.Name)) }
 
-func filter(disks []Disk, keep func(Disk) bool) []Disk {
-	return slices.DeleteFunc(slices.Clone(disks), func(d Disk) bool { return !keep(d) })
-}
-
 func list(disks []Disk) string {
-	var all []string
-	for _, d := range disks {
-		all = append(all, d.String())
-	}
-	return "found " + strings.Join(all, "; ")
+	return "found " + strings.Join(lists.Map(disks, Disk.String), "; ")
 }
 
 // Install writes the running version to a disk that Choose has returned, with the data for its
@@ -118,5 +113,5 @@ func (r Rule) Install(d Disk, data source.Data, say func(string)) error {
 	if err := r.retireHalves(d, say); err != nil {
 		return err
 	}
-	return s.Write(d.Path, false, say)
+	return s.Write(d.Path, say)
 }

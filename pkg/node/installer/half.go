@@ -9,6 +9,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"github.com/corebox-os/corebox/pkg/base/lists"
 	"github.com/corebox-os/corebox/pkg/disk"
 	"github.com/corebox-os/corebox/pkg/disk/block"
 	"github.com/corebox-os/corebox/pkg/disk/fat"
@@ -144,7 +145,7 @@ func (r Rule) oneOfEach(installations []Disk) []Disk {
 	kept := slices.Clone(installations)
 	for _, d := range installations {
 		i := slices.IndexFunc(kept, d.isHalfOf)
-		if i < 0 || len(filter(installations, kept[i].isHalfOf)) > 1 {
+		if i < 0 || len(lists.Filter(installations, kept[i].isHalfOf)) > 1 {
 			continue
 		}
 		order := cmp.Or(cmp.Compare(rank(d), rank(kept[i])), cmp.Compare(kept[i].half.Events, d.half.Events), cmp.Compare(d.Name, kept[i].Name))
@@ -164,7 +165,7 @@ func (r Rule) retireHalves(replaced Disk, say func(string)) error {
 	if err != nil {
 		return err
 	}
-	for _, d := range filter(disks, replaced.isHalfOf) {
+	for _, d := range lists.Filter(disks, replaced.isHalfOf) {
 		say("erasing " + d.Path + ", the other disk of its mirror")
 		if err := Retire(d.Path); err != nil {
 			return err

@@ -174,13 +174,9 @@ func (s *Source) Close() {
 }
 
 // Write fills a disk with the slot, reads everything back and compares it. say hears what
-// is being done. When inUse is set, the disk is written to although something holds it.
-func (s *Source) Write(path string, inUse bool, say func(string)) error {
-	flags := os.O_RDWR | unix.O_EXCL
-	if inUse {
-		flags = os.O_RDWR
-	}
-	target, err := openDisk(path, flags)
+// is being done.
+func (s *Source) Write(path string, say func(string)) error {
+	target, err := openDisk(path, os.O_RDWR|unix.O_EXCL)
 	if err != nil {
 		return err
 	}

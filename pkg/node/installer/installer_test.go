@@ -48,7 +48,7 @@ func TestDiskThatCannotBootIsNotWrittenTo(t *testing.T) {
 		s, err := Running()
 		require.NoError(t, err)
 		defer s.Close()
-		return s.Write("/dev/sda", false, silent)
+		return s.Write("/dev/sda", silent)
 	}
 	require.NoError(t, d.Truncate(layout.MinDisk-512))
 	refused(t, write(), "cannot use /dev/sda: it has")

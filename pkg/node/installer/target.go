@@ -12,6 +12,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"github.com/corebox-os/corebox/pkg/base/lists"
 	"github.com/corebox-os/corebox/pkg/disk/blkid"
 	"github.com/corebox-os/corebox/pkg/disk/block"
 	"github.com/corebox-os/corebox/pkg/disk/gpt"
@@ -111,11 +112,7 @@ func (t Target) IsBuiltIn() bool {
 }
 
 func numbered(all []block.Device, number uint64) (block.Device, bool) {
-	i := slices.IndexFunc(all, func(d block.Device) bool { return unix.Mkdev(d.Major, d.Minor) == number })
-	if i < 0 {
-		return block.Device{}, false
-	}
-	return all[i], true
+	return lists.Find(all, func(d block.Device) bool { return unix.Mkdev(d.Major, d.Minor) == number })
 }
 
 // standsOn tells whether a device is the disk called name, or is made of parts of it.

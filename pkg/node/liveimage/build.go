@@ -8,6 +8,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/corebox-os/corebox/pkg/base/lists"
 	"github.com/corebox-os/corebox/pkg/disk/live"
 	"github.com/corebox-os/corebox/pkg/disk/uki"
 )
@@ -59,10 +60,7 @@ func (r Release) derive() ([]byte, error) {
 	padding := make([]byte, -len(data[".initrd"])&3) // an archive starts at a multiple of four
 	data[".initrd"] = slices.Concat(data[".initrd"], padding, more)
 	data[".cmdline"] = fmt.Appendf(nil, "%-*s", commandLineRoom, unsigned(string(data[".cmdline"])))
-	var sections []uki.Section
-	for _, name := range names {
-		sections = append(sections, uki.Section{Name: name, Data: data[name]})
-	}
+	sections := lists.Map(names, func(name string) uki.Section { return uki.Section{Name: name, Data: data[name]} })
 	return uki.Build(stub, sections)
 }
 

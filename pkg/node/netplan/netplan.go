@@ -14,6 +14,8 @@ import (
 
 	"github.com/vishvananda/netlink"
 	"golang.org/x/sys/unix"
+
+	"github.com/corebox-os/corebox/pkg/base/lists"
 )
 
 type config struct {
@@ -127,10 +129,7 @@ func (r *reader) isKept(link netlink.Link) bool {
 
 // leaveOut names the addresses and routes of a link that a node will not have, such as a tunnel.
 func (r *reader) leaveOut(link netlink.Link) {
-	var parts []string
-	for _, a := range r.addressesOf(link) {
-		parts = append(parts, a.IPNet.String())
-	}
+	parts := lists.Map(r.addressesOf(link), func(a netlink.Addr) string { return a.IPNet.String() })
 	for _, given := range r.routesOf(link) {
 		if given.Protocol != unix.RTPROT_KERNEL {
 			parts = append(parts, observed(given, link).String())

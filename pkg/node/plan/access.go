@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/corebox-os/corebox/pkg/base/account"
+	"github.com/corebox-os/corebox/pkg/base/lists"
 	"github.com/corebox-os/corebox/pkg/login/lockout"
 	"github.com/corebox-os/corebox/pkg/login/sshconfig"
 	"github.com/corebox-os/corebox/pkg/login/sudopolicy"
@@ -74,10 +75,8 @@ func findAdministrators(files *plannedFiles, db *account.Database, hostname stri
 }
 
 // LostAdminKeys names the credentials with which the administrators log in over SSH, if the next Access keeps NONE of them whole.
-func (a Access) LostAdminKeys(next Access) (names []string) {
-	for _, way := range a.administrators.LostWays(next.administrators) {
-		names = append(names, loginBy(way).Credential())
-	}
+func (a Access) LostAdminKeys(next Access) []string {
+	names := lists.Map(a.administrators.LostWays(next.administrators), func(way sshconfig.Way) string { return loginBy(way).Credential() })
 	return slices.Compact(slices.Sorted(slices.Values(names)))
 }
 

@@ -4,14 +4,14 @@ import (
 	"strings"
 
 	"mvdan.cc/sh/v3/syntax"
+
+	"github.com/corebox-os/corebox/pkg/base/lists"
 )
 
 // callWords returns the words of a command in a script, without sudo or exec before it. A word
 // that the shell has yet to work out ends in "$".
-func callWords(call *syntax.CallExpr) (words []string) {
-	for _, word := range call.Args {
-		words = append(words, literalPrefix(word.Parts))
-	}
+func callWords(call *syntax.CallExpr) []string {
+	words := lists.Map(call.Args, func(word *syntax.Word) string { return literalPrefix(word.Parts) })
 	for len(words) > 1 && (words[0] == "sudo" || words[0] == "exec") && !strings.Contains(words[1], "=") {
 		words = words[1:]
 	}

@@ -7,6 +7,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/corebox-os/corebox/pkg/base/lists"
 	"github.com/corebox-os/corebox/pkg/box/quadlet"
 	"github.com/corebox-os/corebox/pkg/node/change"
 	"github.com/corebox-os/corebox/pkg/node/internal/systemdconf"
@@ -142,17 +143,14 @@ func (p *planner) parseQuadlets() (files []*quadlet.File, unread map[string]bool
 }
 
 // applicable returns the drop-ins of a Quadlet file in order. Of two with one name, the more specific counts.
-func applicable(dropIns map[string][]string, file string) (names []string) {
+func applicable(dropIns map[string][]string, file string) []string {
 	byName := map[string]string{}
 	for _, dir := range slices.Backward(quadlet.DropInDirs(file)) {
 		for _, name := range dropIns[dir] {
 			byName[path.Base(name)] = name
 		}
 	}
-	for _, name := range slices.Sorted(maps.Keys(byName)) {
-		names = append(names, byName[name])
-	}
-	return names
+	return lists.InKeyOrder(byName)
 }
 
 // lintQuadletUnit checks the sections that the generator hands to systemd.

@@ -1,6 +1,7 @@
 package plan
 
 import (
+	"cmp"
 	"maps"
 	"path"
 	"slices"
@@ -165,9 +166,7 @@ func (p *planner) lintTriggered(at position, name string, all systemdconf.Settin
 		return
 	}
 	target := all.Last("Timer", "Unit") + all.Last("Path", "Unit")
-	if target == "" {
-		target = strings.TrimSuffix(name, suffix) + ".service"
-	}
+	target = cmp.Or(target, strings.TrimSuffix(name, suffix)+".service")
 	if !strings.Contains(target, "%") && !p.hasUnit(at, target) {
 		p.Warnf(at, "%s will not start: there is no unit %s", name, target)
 	}

@@ -8,6 +8,7 @@ import (
 	"github.com/coreos/ignition/v2/config/v3_5/types"
 
 	"github.com/corebox-os/corebox/pkg/base/account"
+	"github.com/corebox-os/corebox/pkg/base/lists"
 )
 
 // An AccountSetting is one thing that a config says about a user. Layers share the account
@@ -43,11 +44,7 @@ func accountSettings(u types.PasswdUser) []AccountSetting {
 }
 
 func findSetting(list []AccountSetting, like AccountSetting) (AccountSetting, bool) {
-	i := slices.IndexFunc(list, func(s AccountSetting) bool { return s.User == like.User && s.Key == like.Key })
-	if i < 0 {
-		return AccountSetting{}, false
-	}
-	return list[i], true
+	return lists.Find(list, func(s AccountSetting) bool { return s.User == like.User && s.Key == like.Key })
 }
 
 // shareAccounts runs before accounts. It records the config's settings, refuses those that

@@ -8,6 +8,7 @@ import (
 
 	"github.com/coreos/ignition/v2/config/v3_5/types"
 
+	"github.com/corebox-os/corebox/pkg/base/lists"
 	"github.com/corebox-os/corebox/pkg/node/change"
 )
 
@@ -27,12 +28,7 @@ const maxRepeatedCover = 1 << 20
 
 // ownConfig returns the record of the node's own config for the plan of a group, and otherwise an empty one.
 func (p *planner) ownConfig() Record {
-	for _, l := range p.Others {
-		if l.Group == "" {
-			return l.Record
-		}
-	}
-	return Record{}
+	return lists.First(p.Others, func(l Layer) bool { return l.Group == "" }).Record
 }
 
 // findCover returns the cover of a path that one of some layers has, unless it is void.

@@ -10,6 +10,7 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/corebox-os/corebox/pkg/base/lists"
 	"github.com/corebox-os/corebox/pkg/node/change"
 )
 
@@ -179,10 +180,9 @@ func (p *planner) zincati(s updateSettings, list []assignment) {
 	if windows == nil {
 		return
 	}
-	var texts []string
-	for _, w := range windows {
-		texts = append(texts, w["days"]+" "+w["start_time"]+" "+w["length_minutes"]+"m")
-	}
+	texts := lists.Map(windows, func(w map[string]string) string {
+		return w["days"] + " " + w["start_time"] + " " + w["length_minutes"] + "m"
+	})
 	s["REBOOT_WINDOW"] = strings.Join(texts, "; ")
 	_, local, _ := strings.Cut(string(p.lookup(list[0].at, "/etc/localtime").Data), "zoneinfo/")
 	zone, local = cmp.Or(zone, "UTC"), cmp.Or(strings.TrimPrefix(local, "Etc/"), "UTC")

@@ -1,6 +1,7 @@
 package plan
 
 import (
+	"cmp"
 	"path"
 	"slices"
 	"strconv"
@@ -130,10 +131,7 @@ func (p *planner) password(at position, u types.PasswdUser) {
 	if u.PasswordHash == nil {
 		return
 	}
-	hash := strings.TrimSpace(*u.PasswordHash)
-	if hash == "" {
-		hash = "*"
-	}
+	hash := cmp.Or(strings.TrimSpace(*u.PasswordHash), "*")
 	begins := func(prefix string) bool { return strings.HasPrefix(hash, prefix) }
 	switch {
 	case isUncheckable(hash):

@@ -11,6 +11,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/corebox-os/corebox/pkg/base/lists"
 	"github.com/corebox-os/corebox/pkg/model/errcode"
 	"github.com/corebox-os/corebox/pkg/node/liveimage"
 	"github.com/corebox-os/corebox/pkg/update/manifest"
@@ -151,11 +152,7 @@ func (s *Source) addSlot(dir string) error {
 }
 
 func (s *Source) find(platform manifest.Platform) (Slot, bool) {
-	i := slices.IndexFunc(s.slots, func(slot Slot) bool { return slot.Platform == platform })
-	if i < 0 {
-		return Slot{}, false
-	}
-	return s.slots[i], true
+	return lists.Find(s.slots, func(slot Slot) bool { return slot.Platform == platform })
 }
 
 // AtHand returns the slots that need no download.

@@ -10,6 +10,8 @@ import (
 	"strings"
 
 	"golang.org/x/crypto/ssh"
+
+	"github.com/corebox-os/corebox/pkg/base/lists"
 )
 
 // A node of `nodectl install` has a seed that hides the hoster's sources, because those were written for the old
@@ -82,9 +84,6 @@ func fingerprint(line string) string {
 	return ssh.FingerprintSHA256(key)
 }
 
-func fingerprints(lines []string) (all []string) {
-	for _, line := range lines {
-		all = append(all, fingerprint(line))
-	}
-	return all
+func fingerprints(lines []string) []string {
+	return lists.Map(lines, fingerprint)
 }

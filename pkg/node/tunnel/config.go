@@ -6,6 +6,8 @@ import (
 	"slices"
 	"strings"
 	"time"
+
+	"github.com/corebox-os/corebox/pkg/base/lists"
 )
 
 // A Config is all that a node needs to run its tunnel without the store. It holds no secret.
@@ -167,12 +169,7 @@ func IsPublic(a netip.Addr) bool {
 
 // Source returns the node's own address of another one's family, or the zero value.
 func (c Config) Source(to netip.Addr) netip.Addr {
-	for _, own := range c.Addresses {
-		if own.Is4() == to.Is4() {
-			return own
-		}
-	}
-	return netip.Addr{}
+	return lists.First(c.Addresses, func(own netip.Addr) bool { return own.Is4() == to.Is4() })
 }
 
 // peerFor returns what is known of a member, which is nothing if it is new.

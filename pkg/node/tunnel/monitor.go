@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"time"
 
+	"github.com/corebox-os/corebox/pkg/base/lists"
 	"github.com/corebox-os/corebox/pkg/base/series"
 	"github.com/corebox-os/corebox/pkg/model/finding"
 )
@@ -116,9 +117,6 @@ func (c Config) adviseOnPorts(peers []Peer) finding.Remedy {
 
 func namesOf(peers []Peer) string {
 	const most = 3
-	var names []string
-	for _, p := range peers {
-		names = append(names, p.Name)
-	}
+	names := lists.Map(peers, func(p Peer) string { return p.Name })
 	return series.Brief(names, most, ", ")
 }

@@ -12,6 +12,7 @@ import (
 	"github.com/vishvananda/netlink"
 
 	"github.com/corebox-os/corebox/pkg/base/clock"
+	"github.com/corebox-os/corebox/pkg/base/tasks"
 	"github.com/corebox-os/corebox/pkg/cluster/join"
 	"github.com/corebox-os/corebox/pkg/cluster/local"
 )
@@ -55,10 +56,7 @@ func runAddress(ctx context.Context, env *Env) error {
 		defer close(changed)
 		for range updates {
 			addressChanges.Add(1)
-			select {
-			case changed <- struct{}{}:
-			default:
-			}
+			tasks.Wake(changed)
 		}
 	}()
 	host := join.Host{Root: env.Root, Log: env.Log}

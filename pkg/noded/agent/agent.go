@@ -2,7 +2,6 @@ package agent
 
 import (
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"io/fs"
@@ -15,8 +14,8 @@ import (
 	"github.com/sirupsen/logrus"
 
 	"github.com/corebox-os/corebox/pkg/app/node/ingress"
-	"github.com/corebox-os/corebox/pkg/base/atomicfile"
 	"github.com/corebox-os/corebox/pkg/base/clock"
+	"github.com/corebox-os/corebox/pkg/base/jsonfile"
 	"github.com/corebox-os/corebox/pkg/base/resident"
 	"github.com/corebox-os/corebox/pkg/cluster/events"
 	"github.com/corebox-os/corebox/pkg/cluster/join"
@@ -271,12 +270,9 @@ func (a *agent) publishReport(report local.Report) {
 		a.Log.WithField("reason", report.Reason).Warn(report.Phase)
 	}
 	path := a.Root.Path(local.ReportFile)
-	data, err := json.Marshal(report)
+	err := os.MkdirAll(filepath.Dir(path), 0o755)
 	if err == nil {
-		err = os.MkdirAll(filepath.Dir(path), 0o755)
-	}
-	if err == nil {
-		err = atomicfile.Write(path, data, 0o644)
+		err = jsonfile.Write(path, report, 0o644)
 	}
 	if err != nil {
 		a.Log.WithError(err).Warn("cannot write the report")

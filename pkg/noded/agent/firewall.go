@@ -2,13 +2,12 @@ package agent
 
 import (
 	"context"
-	"maps"
-	"slices"
 	"sync"
 	"time"
 
 	"github.com/corebox-os/corebox/pkg/base/cadence"
 	"github.com/corebox-os/corebox/pkg/base/clock"
+	"github.com/corebox-os/corebox/pkg/base/lists"
 	"github.com/corebox-os/corebox/pkg/model/layout"
 	"github.com/corebox-os/corebox/pkg/node/firewall"
 )
@@ -79,10 +78,7 @@ func followMembers(ctx context.Context, env *Env, members *cell[[]firewall.Membe
 		if _, hasSelf := byName[env.Name]; !hasSelf {
 			return // a new replica is empty at first
 		}
-		var list []firewall.Member
-		for _, name := range slices.Sorted(maps.Keys(byName)) {
-			list = append(list, byName[name])
-		}
+		list := lists.InKeyOrder(byName)
 		members.set(list)
 	})
 }

@@ -10,6 +10,7 @@ import (
 	"github.com/corebox-os/corebox/pkg/app/client/nodeapi"
 	"github.com/corebox-os/corebox/pkg/app/node/follower"
 	"github.com/corebox-os/corebox/pkg/app/replica/blobserver"
+	"github.com/corebox-os/corebox/pkg/base/tasks"
 	"github.com/corebox-os/corebox/pkg/cluster/local"
 	"github.com/corebox-os/corebox/pkg/control/runner"
 	"github.com/corebox-os/corebox/pkg/fleet/autoupdate"
@@ -36,10 +37,7 @@ func signallingEnds(env *Env, machine follower.Machine) follower.Machine {
 	return func(ctx context.Context, request follower.Request) (follower.Reply, error) {
 		reply, err := machine(ctx, request)
 		if request.Resume {
-			select {
-			case env.turnEnds <- struct{}{}:
-			default:
-			}
+			tasks.Wake(env.turnEnds)
 		}
 		return reply, err
 	}

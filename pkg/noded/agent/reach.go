@@ -2,11 +2,9 @@ package agent
 
 import (
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"net/netip"
-	"os"
 	"slices"
 	"syscall"
 	"time"
@@ -14,6 +12,7 @@ import (
 	"github.com/corebox-os/corebox/pkg/app/node/follower"
 	"github.com/corebox-os/corebox/pkg/base/clock"
 	"github.com/corebox-os/corebox/pkg/base/jsonfile"
+	"github.com/corebox-os/corebox/pkg/base/lists"
 	"github.com/corebox-os/corebox/pkg/cluster/reach"
 	"github.com/corebox-os/corebox/pkg/control/rollout"
 	"github.com/corebox-os/corebox/pkg/model/baseline"
@@ -54,8 +53,7 @@ func sparingNewConnections(env *Env, machine follower.Machine) follower.Machine 
 
 func pathsBefore(ctx context.Context, env *Env, trial string) ([]reach.Path, error) {
 	var b workingPaths
-	text, _ := os.ReadFile(env.Root.Path(baselineFile)) // absent before the first trial
-	if json.Unmarshal(text, &b) == nil && b.Trial == trial {
+	if jsonfile.Read(env.Root.Path(baselineFile), &b) == nil && b.Trial == trial { // absent before the first trial
 		return b.Paths, nil
 	}
 	node, _ := env.Node()
@@ -101,9 +99,6 @@ func isUnused(ctx context.Context, env *Env, p reach.Path) bool {
 }
 
 func survey(ctx context.Context, env *Env, paths []reach.Path) []reach.Path {
-	var replicas []netip.Addr
-	for _, replica := range env.otherReplicas() {
-		replicas = append(replicas, replica.Addr())
-	}
+	replicas := lists.Map(env.otherReplicas(), netip.AddrPort.Addr)
 	return reach.Survey(ctx, env.Access.TLS(), replicas, paths)
 }

@@ -6,6 +6,7 @@ import (
 
 	"github.com/corebox-os/corebox/pkg/app/node/follower"
 	"github.com/corebox-os/corebox/pkg/app/node/workload"
+	"github.com/corebox-os/corebox/pkg/base/tasks"
 	"github.com/corebox-os/corebox/pkg/control/keys"
 	"github.com/corebox-os/corebox/pkg/model/finding"
 	"github.com/corebox-os/corebox/pkg/model/project"
@@ -80,10 +81,7 @@ func (s soaks) begin(ctx context.Context, trial provision.Trial) {
 
 // announceSoak says that the node has passed a trial, and may be a canary now.
 func (env *Env) announceSoak() {
-	select {
-	case env.soakStarts <- struct{}{}:
-	default:
-	}
+	tasks.Wake(env.soakStarts)
 }
 
 // watch goes on while the store is unreachable.

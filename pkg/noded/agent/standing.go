@@ -6,6 +6,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/corebox-os/corebox/pkg/base/lists"
 	"github.com/corebox-os/corebox/pkg/cluster/authority"
 	"github.com/corebox-os/corebox/pkg/cluster/local"
 	"github.com/corebox-os/corebox/pkg/cluster/registry"
@@ -128,10 +129,7 @@ func (s standing) peers(callers []netip.Addr, firstAttempt bool, shuffle func([]
 		}
 	}
 	shuffle(replicas)
-	var peers []string
-	for _, caller := range callers {
-		peers = append(peers, caller.String())
-	}
+	peers := lists.Map(callers, netip.Addr.String)
 	peers = append(peers, replicas...)
 
 	// Otherwise its own replica would only confirm what the node has.

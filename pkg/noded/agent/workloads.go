@@ -12,6 +12,7 @@ import (
 	"github.com/corebox-os/corebox/pkg/app/node/workload"
 	"github.com/corebox-os/corebox/pkg/base/cadence"
 	"github.com/corebox-os/corebox/pkg/base/clock"
+	"github.com/corebox-os/corebox/pkg/base/tasks"
 	"github.com/corebox-os/corebox/pkg/model/finding"
 	"github.com/corebox-os/corebox/pkg/model/project"
 )
@@ -35,10 +36,7 @@ func runWorkloads(ctx context.Context, env *Env) error {
 	}
 	wake := make(chan struct{}, 1)
 	changed := func() {
-		select {
-		case wake <- struct{}{}:
-		default:
-		}
+		tasks.Wake(wake)
 	}
 	var follower sync.WaitGroup
 	defer follower.Wait()

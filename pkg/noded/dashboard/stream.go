@@ -15,6 +15,8 @@ import (
 	"github.com/corebox-os/corebox/pkg/app/client/overview"
 	"github.com/corebox-os/corebox/pkg/app/store/records"
 	"github.com/corebox-os/corebox/pkg/base/clock"
+	"github.com/corebox-os/corebox/pkg/base/lists"
+	"github.com/corebox-os/corebox/pkg/base/tasks"
 	"github.com/corebox-os/corebox/pkg/cluster/discovery"
 	"github.com/corebox-os/corebox/pkg/cluster/events"
 	"github.com/corebox-os/corebox/pkg/cluster/keyspace"
@@ -124,10 +126,7 @@ func (s *Server) follow(ctx context.Context, keys *browser, send func(message) e
 	watcher.Go(func() {
 		defer close(ended)
 		_ = mirror.Watch(ctx, s.store, watched(keys), revision, func([]*mvccpb.Event) bool { // the next read says what is wrong
-			select {
-			case wake <- struct{}{}:
-			default:
-			}
+			tasks.Wake(wake)
 			return true
 		})
 	})
@@ -159,10 +158,8 @@ func (s *Server) follow(ctx context.Context, keys *browser, send func(message) e
 }
 
 // watched returns the ranges that the page shows.
-func watched(keys *browser) (ranges []keyspace.Range) {
-	for _, prefix := range append(overview.Prefixes(), layout.Rollouts, layout.Services, layout.Events) {
-		ranges = append(ranges, keyspace.Prefix(prefix))
-	}
+func watched(keys *browser) []keyspace.Range {
+	ranges := lists.Map(append(overview.Prefixes(), layout.Rollouts, layout.Services, layout.Events), keyspace.Prefix)
 	for _, span := range keys.spans() {
 		ranges = append(ranges, keyspace.Range{Key: span.start, End: span.end})
 	}

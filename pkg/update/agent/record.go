@@ -12,7 +12,7 @@ import (
 
 	"github.com/sirupsen/logrus"
 
-	"github.com/corebox-os/corebox/pkg/base/atomicfile"
+	"github.com/corebox-os/corebox/pkg/base/jsonfile"
 	"github.com/corebox-os/corebox/pkg/disk/esp"
 	"github.com/corebox-os/corebox/pkg/update/bootdisk"
 	"github.com/corebox-os/corebox/pkg/update/control"
@@ -158,11 +158,7 @@ func (a *agent) load() error {
 }
 
 func (a *agent) save() error {
-	data, err := json.Marshal(a.record)
-	if err != nil {
-		return err
-	}
-	return atomicfile.Write(a.path(recordFile), data, 0o600)
+	return jsonfile.Write(a.path(recordFile), a.record, 0o600)
 }
 
 // note adds an event of the current update to the history and the log.

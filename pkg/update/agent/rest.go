@@ -10,7 +10,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/corebox-os/corebox/pkg/base/atomicfile"
+	"github.com/corebox-os/corebox/pkg/base/jsonfile"
 	"github.com/corebox-os/corebox/pkg/update/control"
 	"github.com/corebox-os/corebox/pkg/update/internal/plan"
 	"github.com/corebox-os/corebox/pkg/update/manifest"
@@ -84,19 +84,11 @@ func (a *agent) remember() error {
 		Settings: a.settingsHash(), Platform: a.platform, Manifest: a.source.manifest, Failures: a.board.failures.Load(),
 		CheckedAt: a.source.checkedAt, NextCheck: a.checks.next, Granted: a.source.granted, Held: a.source.held,
 	}
-	data, err := json.Marshal(m)
-	if err != nil {
-		return err
-	}
-	if err := atomicfile.Write(a.Socket+memorySuffix, data, 0o600); err != nil {
+	if err := jsonfile.Write(a.Socket+memorySuffix, m, 0o600); err != nil {
 		return err
 	}
 	status, _, _ := a.board.read()
-	data, err = json.Marshal(status)
-	if err != nil {
-		return err
-	}
-	return atomicfile.Write(a.Socket+control.RestSuffix, data, 0o644)
+	return jsonfile.Write(a.Socket+control.RestSuffix, status, 0o644)
 }
 
 // takeMemory returns the zero value if there is none. It removes the files, so a daemon that fails does not pass for resting.

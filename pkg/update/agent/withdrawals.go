@@ -8,7 +8,7 @@ import (
 	"os"
 	"slices"
 
-	"github.com/corebox-os/corebox/pkg/base/atomicfile"
+	"github.com/corebox-os/corebox/pkg/base/jsonfile"
 	"github.com/corebox-os/corebox/pkg/update/internal/plan"
 	"github.com/corebox-os/corebox/pkg/update/manifest"
 )
@@ -55,11 +55,7 @@ func (a *agent) storeWithdrawals() error {
 	if slices.Equal(w.known, w.stored) {
 		return nil
 	}
-	data, err := json.Marshal(w.known)
-	if err != nil {
-		return err
-	}
-	if err := atomicfile.Write(a.path(withdrawalsFile), data, 0o600); err != nil {
+	if err := jsonfile.Write(a.path(withdrawalsFile), w.known, 0o600); err != nil {
 		return err
 	}
 	w.stored = w.known

@@ -2,11 +2,11 @@ package control
 
 import (
 	"context"
-	"encoding/json"
 	"os"
 	"time"
 
 	"github.com/corebox-os/corebox/pkg/base/cadence"
+	"github.com/corebox-os/corebox/pkg/base/jsonfile"
 )
 
 // RestSuffix makes the name of a file out of the socket's. That file has the last Status of a daemon
@@ -50,10 +50,6 @@ func (c Client) resting() (s Status, isResting bool) {
 	if err != nil || time.Since(info.ModTime()).Abs() > 2*LongestRest {
 		return s, false
 	}
-	data, err := os.ReadFile(file)
-	if err != nil {
-		return s, false
-	}
-	err = json.Unmarshal(data, &s)
+	err = jsonfile.Read(file, &s)
 	return s, err == nil
 }

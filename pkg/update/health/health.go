@@ -16,6 +16,9 @@ import (
 	"slices"
 	"strings"
 	"time"
+
+	"github.com/corebox-os/corebox/pkg/base/clock"
+	"github.com/corebox-os/corebox/pkg/base/lists"
 )
 
 // Dirs are where checks are looked for. A file in a later one replaces its namesake.
@@ -37,10 +40,7 @@ type Check struct {
 
 // Installed is Load for the Dirs of the node that has this root directory.
 func Installed(root string) ([]Check, error) {
-	var dirs []string
-	for _, dir := range Dirs {
-		dirs = append(dirs, filepath.Join(root, dir))
-	}
+	dirs := lists.Map(Dirs, func(dir string) string { return filepath.Join(root, dir) })
 	return Load(dirs)
 }
 
@@ -158,10 +158,8 @@ func Wait(ctx context.Context, checks []Check, period time.Duration) []Failure {
 		if ctx.Err() == nil || last == nil {
 			last = failures
 		}
-		select {
-		case <-ctx.Done():
+		if !clock.Sleep(ctx, period) {
 			return last
-		case <-time.After(period):
 		}
 	}
 }

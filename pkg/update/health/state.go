@@ -9,6 +9,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"github.com/corebox-os/corebox/pkg/base/lists"
 	"github.com/corebox-os/corebox/pkg/base/mountinfo"
 	"github.com/corebox-os/corebox/pkg/disk/ext4"
 	"github.com/corebox-os/corebox/pkg/disk/quota"
@@ -33,11 +34,10 @@ func ReadState() (State, error) {
 	if err != nil {
 		return State{}, fmt.Errorf("cannot list the mounts: %w", err)
 	}
-	i := slices.IndexFunc(mounts, func(m mountinfo.Mount) bool { return m.Path == dir && m.Type == "ext4" })
-	if i < 0 {
+	mount, found := lists.Find(mounts, func(m mountinfo.Mount) bool { return m.Path == dir && m.Type == "ext4" })
+	if !found {
 		return State{}, nil
 	}
-	mount := mounts[i]
 	s := State{device: mount.Source, unwritable: probe(writableDir)}
 	s.errors, err = ext4.Errors(mount.Device)
 	if err != nil {

@@ -11,9 +11,9 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
-	"slices"
 	"strings"
 
+	"github.com/corebox-os/corebox/pkg/base/lists"
 	"github.com/corebox-os/corebox/pkg/disk/esp"
 	"github.com/corebox-os/corebox/pkg/update/payload"
 )
@@ -61,21 +61,13 @@ type Payload struct {
 
 // Find returns the release with a version.
 func (m Manifest) Find(version string) (Release, bool) {
-	i := slices.IndexFunc(m.Releases, func(r Release) bool { return r.Image.Version == version })
-	if i < 0 {
-		return Release{}, false
-	}
-	return m.Releases[i], true
+	return lists.Find(m.Releases, func(r Release) bool { return r.Image.Version == version })
 }
 
 // Payload returns the delta from a root hash, or for "" the full payload, which every
 // valid release has.
 func (r Release) Payload(from string) (Payload, bool) {
-	i := slices.IndexFunc(r.Payloads, func(p Payload) bool { return p.From == from })
-	if i < 0 {
-		return Payload{}, false
-	}
-	return r.Payloads[i], true
+	return lists.Find(r.Payloads, func(p Payload) bool { return p.From == from })
 }
 
 // Parse decodes and validates a manifest. It ignores unknown fields: the oldest node must

@@ -1,8 +1,9 @@
 package manifest
 
 import (
-	"slices"
 	"time"
+
+	"github.com/corebox-os/corebox/pkg/base/lists"
 )
 
 // A Pruned is a release whose payloads have been deleted. The record keeps its version from
@@ -27,9 +28,5 @@ func (r Release) FirstOffered() (first time.Time) {
 
 // FindPruned returns the record of a pruned release.
 func (m Manifest) FindPruned(platform Platform, version string) (Pruned, bool) {
-	i := slices.IndexFunc(m.Pruned, func(p Pruned) bool { return p.Platform == platform && p.Version == version })
-	if i < 0 {
-		return Pruned{}, false
-	}
-	return m.Pruned[i], true
+	return lists.Find(m.Pruned, func(p Pruned) bool { return p.Platform == platform && p.Version == version })
 }

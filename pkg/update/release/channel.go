@@ -11,6 +11,7 @@ import (
 	"time"
 	"unicode"
 
+	"github.com/corebox-os/corebox/pkg/base/lists"
 	"github.com/corebox-os/corebox/pkg/disk/esp"
 	"github.com/corebox-os/corebox/pkg/update/manifest"
 )
@@ -128,12 +129,7 @@ func (s Schedule) timed() bool { return len(s.Waves) > 0 || !s.Start.IsZero() ||
 
 // pausedChannel returns the first channel whose rollout is paused, or "".
 func pausedChannel(rollouts map[string]manifest.Rollout) string {
-	for _, channel := range slices.Sorted(maps.Keys(rollouts)) {
-		if rollouts[channel].Paused {
-			return channel
-		}
-	}
-	return ""
+	return lists.First(slices.Sorted(maps.Keys(rollouts)), func(channel string) bool { return rollouts[channel].Paused })
 }
 
 // rollout returns the successor of old.

@@ -3,11 +3,11 @@ package release
 import (
 	"context"
 	"fmt"
-	"maps"
 	"os"
 	"slices"
 	"strings"
 
+	"github.com/corebox-os/corebox/pkg/base/lists"
 	"github.com/corebox-os/corebox/pkg/disk/esp"
 	"github.com/corebox-os/corebox/pkg/update/manifest"
 )
@@ -36,11 +36,7 @@ func steps(m manifest.Manifest, release listing, channels []string) []step {
 			}
 		}
 	}
-	var found []step
-	for _, version := range slices.Sorted(maps.Keys(byVersion)) {
-		found = append(found, byVersion[version])
-	}
-	return found
+	return lists.InKeyOrder(byVersion)
 }
 
 // checkSteps refuses a release that drops a trait of one that it follows, unless allowed names it.

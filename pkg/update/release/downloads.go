@@ -14,6 +14,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/corebox-os/corebox/pkg/base/lists"
 	"github.com/corebox-os/corebox/pkg/update/internal/tufclient"
 	"github.com/corebox-os/corebox/pkg/update/manifest"
 )
@@ -61,10 +62,7 @@ func (w *workshop) prepareDownloads(dir string) (err error) {
 	if err != nil {
 		return err
 	}
-	var files []manifest.File
-	for _, d := range w.downloads {
-		files = append(files, d.File)
-	}
+	files := lists.Map(w.downloads, func(d download) manifest.File { return d.File })
 	file := filepath.Join(w.dir, checksumsFile)
 	if err := os.WriteFile(file, checksums(files), 0o644); err != nil {
 		return err
@@ -167,12 +165,7 @@ func DownloadFile(ctx context.Context, location, dir string, o FileOptions) (str
 }
 
 func findFile(release manifest.Release, suffix string) (manifest.File, bool) {
-	for _, f := range release.Files {
-		if strings.HasSuffix(f.Name, suffix) {
-			return f, true
-		}
-	}
-	return manifest.File{}, false
+	return lists.Find(release.Files, func(f manifest.File) bool { return strings.HasSuffix(f.Name, suffix) })
 }
 
 func (r *Repository) copyFile(ctx context.Context, client *tufclient.Client, f manifest.File, report func(string, int64, int64)) error {

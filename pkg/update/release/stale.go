@@ -1,7 +1,6 @@
 package release
 
 import (
-	"encoding/json"
 	"errors"
 	"fmt"
 	"io/fs"
@@ -9,7 +8,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/corebox-os/corebox/pkg/base/atomicfile"
+	"github.com/corebox-os/corebox/pkg/base/jsonfile"
 	"github.com/corebox-os/corebox/pkg/update/manifest"
 )
 
@@ -27,14 +26,8 @@ type lastSigned struct {
 // readLastSigned returns the zero value for keys that have no record yet.
 func (r *Repository) readLastSigned() (lastSigned, error) {
 	var last lastSigned
-	data, err := os.ReadFile(r.besideKeys(lastSignedFile))
-	if errors.Is(err, fs.ErrNotExist) {
-		return last, nil
-	}
-	if err == nil {
-		err = json.Unmarshal(data, &last)
-	}
-	if err != nil {
+	err := jsonfile.Read(r.besideKeys(lastSignedFile), &last)
+	if err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return last, fmt.Errorf("cannot read %s: %w; if this copy of the repository is the current one, delete that file", r.besideKeys(lastSignedFile), err)
 	}
 	return last, nil
@@ -46,11 +39,7 @@ func (r *Repository) remember(last lastSigned) {
 	if !r.Guarded {
 		return
 	}
-	data, err := json.Marshal(last)
-	if err == nil {
-		err = atomicfile.Write(r.besideKeys(lastSignedFile), data, 0o644)
-	}
-	if err != nil {
+	if err := jsonfile.Write(r.besideKeys(lastSignedFile), last, 0o644); err != nil {
 		r.logf("warning: these keys cannot recognize a stale copy of the repository: %v", err)
 	}
 }

@@ -16,6 +16,7 @@ import (
 	bolterrors "go.etcd.io/bbolt/errors"
 
 	"github.com/corebox-os/corebox/pkg/base/atomicfile"
+	"github.com/corebox-os/corebox/pkg/base/lists"
 	"github.com/corebox-os/corebox/pkg/update/release"
 	"github.com/corebox-os/corebox/pkg/update/server/internal/policy"
 )
@@ -104,12 +105,7 @@ func (s *store) load() (groups map[string]*policy.Group, nodes map[string]*polic
 }
 
 func (s *store) write(b batch) error {
-	var failures []event
-	for _, e := range b.events {
-		if e.Kind == string(policy.Failed) {
-			failures = append(failures, e)
-		}
-	}
+	failures := lists.Filter(b.events, func(e event) bool { return e.Kind == string(policy.Failed) })
 	return s.db.Update(func(tx *bolt.Tx) error {
 		if err := putAll(tx, groupsBucket, b.groups); err != nil {
 			return err

@@ -10,6 +10,7 @@ import (
 	"strings"
 
 	"github.com/corebox-os/corebox/pkg/base/atomicfile"
+	"github.com/corebox-os/corebox/pkg/base/jsonfile"
 	"github.com/corebox-os/corebox/pkg/disk/kargs"
 	"github.com/corebox-os/corebox/pkg/update/bootdisk"
 )
@@ -99,13 +100,10 @@ func ArgumentsNote(a bootdisk.Arguments) string {
 // ReadArguments returns what SyncArguments last found in this boot, or nil for the image's
 // own arguments.
 func ReadArguments() (*bootdisk.Arguments, error) {
-	data, err := os.ReadFile(argumentsFile)
+	a := new(bootdisk.Arguments)
+	err := jsonfile.Read(argumentsFile, a)
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil, nil
-	}
-	a := new(bootdisk.Arguments)
-	if err == nil {
-		err = json.Unmarshal(data, a)
 	}
 	if err != nil {
 		return nil, fmt.Errorf("cannot read %s: %w", argumentsFile, err)

@@ -120,9 +120,7 @@ func (m *Metadata) Name() string {
 	if system == "" {
 		return ""
 	}
-	if tag == "" {
-		tag = "latest"
-	}
+	tag = cmp.Or(tag, "latest")
 	return "localhost/" + system + ":" + tag
 }
 

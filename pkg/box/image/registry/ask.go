@@ -93,11 +93,7 @@ func (c *Client) Inspect(ctx context.Context, ref name.Reference, auth authn.Aut
 
 // Tags returns the tags that a registry has in the repository of a name.
 func (c *Client) Tags(ctx context.Context, ref name.Reference, auth authn.Authenticator) ([]string, error) {
-	from, err := c.on(ref.Context().RegistryStr(), ref)
-	if err != nil {
-		return nil, err
-	}
-	t, err := c.connect(ctx, from.Context(), auth, transport.PullScope)
+	from, t, err := c.connectToPull(ctx, ref.Context().RegistryStr(), ref, auth)
 	if err != nil {
 		return nil, err
 	}

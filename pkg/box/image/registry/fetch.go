@@ -18,6 +18,7 @@ import (
 	"github.com/klauspost/readahead"
 	"golang.org/x/sys/unix"
 
+	"github.com/corebox-os/corebox/pkg/base/clock"
 	"github.com/corebox-os/corebox/pkg/box/image"
 	"github.com/corebox-os/corebox/pkg/box/image/blob"
 )
@@ -48,9 +49,7 @@ func (f fetch) run(ctx context.Context) error {
 			return fmt.Errorf("cannot fetch the layer %s: %w", f.layer.Digest, err)
 		}
 		f.report(Progress{ID: short(f.layer.Digest), Status: fmt.Sprintf("Retrying in %v", wait)})
-		select {
-		case <-time.After(wait):
-		case <-ctx.Done():
+		if !clock.Sleep(ctx, wait) {
 			return ctx.Err()
 		}
 	}

@@ -4,9 +4,8 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"maps"
+	"net/http"
 	"net/url"
-	"slices"
 
 	"github.com/google/go-containerregistry/pkg/authn"
 	"github.com/google/go-containerregistry/pkg/name"
@@ -29,11 +28,7 @@ func (c *Client) find(ctx context.Context, ref name.Reference, auth authn.Authen
 }
 
 func (c *Client) findOn(ctx context.Context, host string, ref name.Reference, auth authn.Authenticator) (*remote.Descriptor, error) {
-	from, err := c.on(host, ref)
-	if err != nil {
-		return nil, err
-	}
-	t, err := c.connect(ctx, from.Context(), auth, transport.PullScope)
+	from, t, err := c.connectToPull(ctx, host, ref, auth)
 	if err != nil {
 		return nil, err
 	}
@@ -46,11 +41,7 @@ func (c *Client) findOn(ctx context.Context, host string, ref name.Reference, au
 
 // Head returns what a registry itself has under a name. Docker Hub does not count that request as a pull.
 func (c *Client) Head(ctx context.Context, ref name.Reference, auth authn.Authenticator) (*v1.Descriptor, error) {
-	from, err := c.on(ref.Context().RegistryStr(), ref)
-	if err != nil {
-		return nil, err
-	}
-	t, err := c.connect(ctx, from.Context(), auth, transport.PullScope)
+	from, t, err := c.connectToPull(ctx, ref.Context().RegistryStr(), ref, auth)
 	if err != nil {
 		return nil, err
 	}
@@ -80,15 +71,6 @@ func EntryFor(index *v1.IndexManifest, platform v1.Platform) (*v1.Descriptor, bo
 	return entry, err == nil
 }
 
-// Volumes returns the sorted paths that an image declares with VOLUME. See Config.
-func (c *Client) Volumes(ctx context.Context, ref name.Reference, auth authn.Authenticator) ([]string, error) {
-	config, err := c.Config(ctx, ref, auth)
-	if err != nil {
-		return nil, err
-	}
-	return slices.Sorted(maps.Keys(config.Volumes)), nil
-}
-
 // Config returns that of an image, without pulling its layers. Of several platforms it reads x86-64, or else arm64.
 func (c *Client) Config(ctx context.Context, ref name.Reference, auth authn.Authenticator) (*v1.Config, error) {
 	found, err := c.find(ctx, ref, auth)
@@ -107,4 +89,14 @@ func (c *Client) Config(ctx context.Context, ref name.Reference, auth authn.Auth
 		return nil, fmt.Errorf("cannot read the image's config: %w", err)
 	}
 	return &config.Config, nil
+}
+
+// connectToPull returns the name that ref has on a host, and a transport that may pull it.
+func (c *Client) connectToPull(ctx context.Context, host string, ref name.Reference, auth authn.Authenticator) (name.Reference, http.RoundTripper, error) {
+	from, err := c.on(host, ref)
+	if err != nil {
+		return nil, nil, err
+	}
+	t, err := c.connect(ctx, from.Context(), auth, transport.PullScope)
+	return from, t, err
 }

@@ -13,7 +13,6 @@ import (
 	"github.com/google/go-containerregistry/pkg/name"
 	v1 "github.com/google/go-containerregistry/pkg/v1"
 	"github.com/google/go-containerregistry/pkg/v1/remote"
-	"github.com/google/go-containerregistry/pkg/v1/remote/transport"
 	"golang.org/x/sync/errgroup"
 
 	"github.com/corebox-os/corebox/pkg/box/image"
@@ -50,11 +49,7 @@ func (c *Client) pullAnywhere(ctx context.Context, ref name.Reference, auth auth
 }
 
 func (c *Client) pull(ctx context.Context, host string, as name.Reference, auth authn.Authenticator, platform v1.Platform, named bool, report func(Progress)) (got *image.Image, err error) {
-	from, err := c.on(host, as)
-	if err != nil {
-		return nil, err
-	}
-	t, err := c.connect(ctx, from.Context(), auth, transport.PullScope)
+	from, t, err := c.connectToPull(ctx, host, as, auth)
 	if err != nil {
 		return nil, err
 	}

@@ -17,6 +17,7 @@ import (
 	"github.com/moby/sys/mountinfo"
 
 	"github.com/corebox-os/corebox/pkg/base/atomicfile"
+	"github.com/corebox-os/corebox/pkg/base/lists"
 	"github.com/corebox-os/corebox/pkg/base/realpath"
 	"github.com/corebox-os/corebox/pkg/disk/extension"
 )
@@ -73,10 +74,7 @@ func (g *Guard) note(file string, used []disk) error {
 	if err != nil {
 		return err
 	}
-	var lines []string
-	for _, d := range slices.Concat(known, used) {
-		lines = append(lines, d.kind+" "+d.point+"\n")
-	}
+	lines := lists.Map(slices.Concat(known, used), func(d disk) string { return d.kind + " " + d.point + "\n" })
 	slices.Sort(lines)
 	if err := atomicfile.Write(file, []byte(strings.Join(slices.Compact(lines), "")), 0o644); err != nil {
 		return fmt.Errorf("%w: %w", ErrNotNoted, err)

@@ -8,6 +8,8 @@ import (
 	"fmt"
 	"strconv"
 	"time"
+
+	"github.com/corebox-os/corebox/pkg/base/clock"
 )
 
 // An Entry is a line of output, or a part of a long one.
@@ -86,12 +88,7 @@ func (s *Sender) Close() {
 
 // sleep reports whether the time has passed before the context ended.
 func sleep(ctx context.Context, d time.Duration) bool {
-	select {
-	case <-time.After(d):
-		return ctx.Err() == nil
-	case <-ctx.Done():
-		return false
-	}
+	return clock.Sleep(ctx, d) && ctx.Err() == nil
 }
 
 // A reader parses options, and remembers the first mistake.

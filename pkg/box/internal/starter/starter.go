@@ -5,13 +5,12 @@ package starter
 import (
 	"cmp"
 	"context"
-	"encoding/json"
 	"fmt"
-	"os"
 	"path/filepath"
 	"slices"
 	"strings"
 
+	"github.com/corebox-os/corebox/pkg/base/jsonfile"
 	"github.com/corebox-os/corebox/pkg/base/systemd"
 	"github.com/corebox-os/corebox/pkg/box/projectdir"
 	"github.com/corebox-os/corebox/pkg/model/project"
@@ -96,8 +95,7 @@ func groupOf(root, file string) string {
 			Written map[string]string `json:"written"`
 		} `json:"record"`
 	}
-	text, err := os.ReadFile(filepath.Join(root, "var/lib/corebox/config/groups.json"))
-	if err != nil || json.Unmarshal(text, &groups) != nil {
+	if jsonfile.Read(filepath.Join(root, "var/lib/corebox/config/groups.json"), &groups) != nil {
 		return ""
 	}
 	for name, group := range groups {

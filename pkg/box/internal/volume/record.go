@@ -13,6 +13,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/corebox-os/corebox/pkg/base/atomicfile"
+	"github.com/corebox-os/corebox/pkg/base/jsonfile"
 )
 
 // A record is the content of a volume's recordFile.
@@ -29,13 +30,10 @@ func (s *Store) read(name string) (record, error) {
 		return record{}, notFound
 	}
 	file := filepath.Join(s.dir, name, recordFile)
-	data, err := os.ReadFile(file)
+	var r record
+	err := jsonfile.Read(file, &r)
 	if errors.Is(err, fs.ErrNotExist) || errors.Is(err, unix.ENOTDIR) {
 		return record{}, notFound
-	}
-	var r record
-	if err == nil {
-		err = json.Unmarshal(data, &r)
 	}
 	if err == nil && r.Name == "" {
 		err = errors.New("its name is missing")

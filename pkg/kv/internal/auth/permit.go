@@ -1,6 +1,8 @@
 package auth
 
 import (
+	"slices"
+
 	"go.etcd.io/etcd/api/v3/authpb"
 	"go.etcd.io/etcd/api/v3/etcdserverpb"
 	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
@@ -107,12 +109,7 @@ func (v *View) check(c Caller, kind authpb.Permission_Type, key, end []byte) err
 }
 
 func (v *View) hasRole(c Caller, role string) bool {
-	for _, name := range v.User(c.Name).GetRoles() {
-		if name == role {
-			return true
-		}
-	}
-	return false
+	return slices.Contains(v.User(c.Name).GetRoles(), role)
 }
 
 func (v *View) put(c Caller, r *etcdserverpb.PutRequest, keys LeaseKeys) error {

@@ -2,6 +2,7 @@ package auth
 
 import (
 	"bytes"
+	"maps"
 	"sync"
 	"time"
 
@@ -63,11 +64,7 @@ func (s *Store) login(r *etcdserverpb.InternalAuthenticateRequest, now time.Time
 	}
 	if now.Sub(t.swept) > time.Minute {
 		t.swept = now
-		for name, old := range t.byToken {
-			if old.expiry.Before(now) {
-				delete(t.byToken, name)
-			}
-		}
+		maps.DeleteFunc(t.byToken, func(_ string, old *token) bool { return old.expiry.Before(now) })
 	}
 	t.byToken[r.SimpleToken] = &token{r.Name, t.expiry(now)}
 	return nil

@@ -1,6 +1,7 @@
 package backup
 
 import (
+	"cmp"
 	"context"
 	"sync"
 	"time"
@@ -129,9 +130,7 @@ func (s *Shipper) Status() Status {
 		}
 	}
 	for _, problem := range h.problems {
-		if status.Problem == "" {
-			status.Problem = problem
-		}
+		status.Problem = cmp.Or(status.Problem, problem)
 	}
 	if late := max(6*s.config.LogInterval, time.Second); status.Problem == "" && status.Lag > late {
 		status.Problem = "it is " + status.Lag.Round(time.Second).String() + " behind"

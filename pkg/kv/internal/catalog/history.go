@@ -3,6 +3,8 @@ package catalog
 import (
 	"cmp"
 	"slices"
+
+	"github.com/corebox-os/corebox/pkg/base/lists"
 )
 
 // A History is the chains of one store. An index means the same entry in all of them, so indexes
@@ -38,11 +40,7 @@ func byIndex(a, b Object) int { return cmp.Compare(a.Last, b.Last) }
 
 // Find returns the history of a store, or nil.
 func Find(all []*History, store uint64) *History {
-	i := slices.IndexFunc(all, func(h *History) bool { return h.Store == store })
-	if i < 0 {
-		return nil
-	}
-	return all[i]
+	return lists.First(all, func(h *History) bool { return h.Store == store })
 }
 
 // End returns the object that reaches furthest.

@@ -5,6 +5,8 @@ import (
 
 	"go.etcd.io/etcd/api/v3/etcdserverpb"
 	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
+
+	"github.com/corebox-os/corebox/pkg/base/lists"
 )
 
 // CheckAdd says whether one more member, which does not run yet, could cost the cluster its
@@ -47,13 +49,7 @@ func (c *Cluster) CheckRemove(id uint64, there bool, steady func(id uint64) bool
 }
 
 func (c *Cluster) started(ids []uint64) int {
-	n := 0
-	for _, id := range ids {
-		if started(c.Member(id)) {
-			n++
-		}
-	}
-	return n
+	return lists.Count(ids, func(id uint64) bool { return started(c.Member(id)) })
 }
 
 // started says whether a member has ever told the cluster about itself, or was named when

@@ -11,6 +11,8 @@ import (
 	"go.etcd.io/etcd/api/v3/etcdserverpb"
 	"go.etcd.io/raft/v3/raftpb"
 	"google.golang.org/protobuf/proto"
+
+	"github.com/corebox-os/corebox/pkg/base/lists"
 )
 
 // A Cluster is what the log has said about the members up to one entry. It never changes:
@@ -56,22 +58,12 @@ func byID(a, b *etcdserverpb.Member) int {
 
 // Member returns the member with the id, or nil.
 func (c *Cluster) Member(id uint64) *etcdserverpb.Member {
-	for _, m := range c.Members {
-		if m.ID == id {
-			return m
-		}
-	}
-	return nil
+	return lists.First(c.Members, func(m *etcdserverpb.Member) bool { return m.ID == id })
 }
 
 // At returns the member that listens at one of the URLs, or nil.
 func (c *Cluster) At(urls []string) *etcdserverpb.Member {
-	for _, m := range c.Members {
-		if shares(m, urls) {
-			return m
-		}
-	}
-	return nil
+	return lists.First(c.Members, func(m *etcdserverpb.Member) bool { return shares(m, urls) })
 }
 
 func shares(m *etcdserverpb.Member, urls []string) bool {

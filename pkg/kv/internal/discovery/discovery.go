@@ -18,6 +18,8 @@ import (
 	"time"
 
 	"github.com/sirupsen/logrus"
+
+	"github.com/corebox-os/corebox/pkg/base/clock"
 )
 
 var (
@@ -60,9 +62,7 @@ func join(ctx context.Context, r registry, self string, log *logrus.Entry) (stri
 			return all, err
 		}
 		log.WithError(err).WithField("pause", pause).Warn("cannot query the discovery service")
-		select {
-		case <-time.After(pause):
-		case <-ctx.Done():
+		if !clock.Sleep(ctx, pause) {
 			return "", ctx.Err()
 		}
 	}

@@ -13,6 +13,8 @@ import (
 	"strings"
 
 	"github.com/sirupsen/logrus"
+
+	"github.com/corebox-os/corebox/pkg/base/lists"
 )
 
 // Join adds a member to the list at a discovery URL, waits until the list is complete, and
@@ -110,10 +112,7 @@ func (v *v2) members(ctx context.Context) ([]entry, int64, error) {
 	if err != nil {
 		return nil, 0, err
 	}
-	var found []entry
-	for _, n := range a.Node.Nodes {
-		found = append(found, entry{path.Base(n.Key), n.Value, n.CreatedIndex})
-	}
+	found := lists.Map(a.Node.Nodes, func(n node) entry { return entry{path.Base(n.Key), n.Value, n.CreatedIndex} })
 	return found, a.index, a.err()
 }
 

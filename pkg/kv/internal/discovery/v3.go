@@ -1,6 +1,7 @@
 package discovery
 
 import (
+	"cmp"
 	"context"
 	"crypto/tls"
 	"fmt"
@@ -36,9 +37,7 @@ type Store struct {
 
 // JoinToken is Join for a list in another store that is known by its token.
 func JoinToken(ctx context.Context, store Store, token, self string, log *logrus.Entry) (string, error) {
-	if store.Timeout == 0 {
-		store.Timeout = 5 * time.Second
-	}
+	store.Timeout = cmp.Or(store.Timeout, 5*time.Second)
 	conn, err := store.dial()
 	if err != nil {
 		return "", fmt.Errorf("cannot use the discovery endpoints: %w", err)

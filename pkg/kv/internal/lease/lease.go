@@ -8,6 +8,7 @@ import (
 	"cmp"
 	"container/heap"
 	"errors"
+	"maps"
 	"slices"
 	"sync"
 	"time"
@@ -121,10 +122,7 @@ func (l *Leases) Revoke(id int64) ([]string, error) {
 }
 
 func sorted(keys map[string]struct{}) []string {
-	list := make([]string, 0, len(keys))
-	for key := range keys {
-		list = append(list, key)
-	}
+	list := slices.AppendSeq(make([]string, 0, len(keys)), maps.Keys(keys))
 	slices.Sort(list)
 	return list
 }

@@ -24,13 +24,8 @@ func address(member, path string) string {
 	return strings.TrimSuffix(member, "/") + path
 }
 
-// NewTransport returns the way to all other members. A connection is given up when nobody
-// answers for the time of timeout.
-func NewTransport(config *tls.Config, timeout time.Duration) *http.Transport {
-	return TransportFrom(nil, config, timeout)
-}
-
-// TransportFrom is NewTransport with a source address for TCP connections, if that is not nil.
+// TransportFrom returns the way to all other members. A connection is given up when nobody
+// answers for the time of timeout. TCP connections have the source address, if that is not nil.
 func TransportFrom(source net.IP, config *tls.Config, timeout time.Duration) *http.Transport {
 	dialer := &net.Dialer{Timeout: timeout, KeepAliveConfig: net.KeepAliveConfig{Enable: true, Idle: timeout, Interval: timeout / 3, Count: 3}}
 	remote := *dialer

@@ -17,7 +17,7 @@ func TestSlowMemberFinishesItsHandshake(t *testing.T) {
 	}}
 	member.StartTLS()
 	defer member.Close()
-	client := http.Client{Transport: NewTransport(member.Client().Transport.(*http.Transport).TLSClientConfig, timeout)}
+	client := http.Client{Transport: TransportFrom(nil, member.Client().Transport.(*http.Transport).TLSClientConfig, timeout)}
 	response, err := client.Get(member.URL)
 	if err != nil {
 		t.Fatal(err)

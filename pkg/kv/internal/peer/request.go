@@ -125,7 +125,7 @@ func do(ctx context.Context, client *http.Client, method, url string, body io.Re
 }
 
 // Fetch asks whoever listens at a peer URL, before anything is known about it. The client needs
-// a transport of NewTransport.
+// a transport of TransportFrom.
 func Fetch(ctx context.Context, client *http.Client, url, path string, request, response any) error {
 	data, err := json.Marshal(request)
 	if err != nil {

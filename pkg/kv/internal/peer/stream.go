@@ -11,6 +11,8 @@ import (
 
 	"go.etcd.io/raft/v3/raftpb"
 	"google.golang.org/grpc/status"
+
+	"github.com/corebox-os/corebox/pkg/base/clock"
 )
 
 const (
@@ -70,10 +72,7 @@ func (r *remote) run(ctx context.Context) {
 			r.network.config.Refused(ctx, err)
 		}
 		r.drop(ctx)
-		select {
-		case <-ctx.Done():
-		case <-time.After(tryAgain):
-		}
+		clock.Sleep(ctx, tryAgain)
 	}
 }
 

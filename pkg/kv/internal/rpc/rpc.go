@@ -10,8 +10,10 @@
 package rpc
 
 import (
+	"cmp"
 	"context"
 	"errors"
+	"maps"
 	"math"
 	"net"
 	"slices"
@@ -65,13 +67,9 @@ type method struct {
 
 // New returns a server without services.
 func New(config Config) *Server {
-	if config.MaxReceive == 0 {
-		config.MaxReceive = 4 << 20
-	}
+	config.MaxReceive = cmp.Or(config.MaxReceive, 4<<20)
 	config.MaxReceive = min(config.MaxReceive, math.MaxInt32-2*streamWindow) // it has to fit a window
-	if config.MaxStreams == 0 {
-		config.MaxStreams = math.MaxUint32
-	}
+	config.MaxStreams = cmp.Or(config.MaxStreams, math.MaxUint32)
 	s := &Server{config: config, services: map[string]grpc.ServiceInfo{}, methods: map[string]*method{}, conns: map[*conn]struct{}{}}
 	s.empty.L = &s.mu
 	return s
@@ -158,9 +156,7 @@ func (s *Server) close() (left []*conn) {
 	for _, l := range s.listeners {
 		l.Close()
 	}
-	for c := range s.conns {
-		left = append(left, c)
-	}
+	left = slices.Collect(maps.Keys(s.conns))
 	for _, next := range s.idle {
 		next <- nil
 	}

@@ -3,13 +3,14 @@ package v2api
 import (
 	"io"
 	"net/http"
-	"slices"
 	"strconv"
 	"strings"
 
 	"go.etcd.io/etcd/api/v3/etcdserverpb"
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
+
+	"github.com/corebox-os/corebox/pkg/base/lists"
 )
 
 // A member is one as v2 shows it. Both lists are there even when they are empty.
@@ -38,11 +39,7 @@ func (a *api) listMembers(w http.ResponseWriter, r *http.Request) {
 // leading returns the member that leads, nil during an election.
 func (a *api) leading() *etcdserverpb.Member {
 	members, leader := a.server.Members(), a.server.Leader()
-	i := slices.IndexFunc(members, func(m *etcdserverpb.Member) bool { return m.ID == leader })
-	if i < 0 {
-		return nil
-	}
-	return members[i]
+	return lists.First(members, func(m *etcdserverpb.Member) bool { return m.ID == leader })
 }
 
 func (a *api) leadingMember(w http.ResponseWriter, r *http.Request) {

@@ -2,6 +2,7 @@ package v2api
 
 import (
 	"encoding/json"
+	"maps"
 	"net/http"
 	"slices"
 	"strings"
@@ -132,10 +133,7 @@ func (p *permissions) change(all map[span]rights, grant bool) (touched []span) {
 // permit makes a role's rights be what was asked for.
 func (a *api) permit(r *http.Request, asked *role) error {
 	all := rightsOf(a.server.Auth().View().Role(asked.Role))
-	had := map[span]rights{}
-	for s, may := range all {
-		had[s] = may
-	}
+	had := maps.Clone(all)
 	touched := asked.Permissions.change(all, true)
 	touched = append(touched, asked.Grant.change(all, true)...)
 	touched = append(touched, asked.Revoke.change(all, false)...)

@@ -5,6 +5,7 @@
 package v2api
 
 import (
+	"cmp"
 	"net/http"
 	"strconv"
 	"strings"
@@ -34,9 +35,7 @@ type api struct {
 
 // New returns the handler of everything below /v2/.
 func New(s *server.Server, config Config) http.Handler {
-	if config.Timeout == 0 {
-		config.Timeout = 7 * time.Second
-	}
+	config.Timeout = cmp.Or(config.Timeout, 7*time.Second)
 	if config.Callers == nil {
 		config.Callers, _ = identity.New(s, identity.Config{}) // which cannot be wrong
 	}

@@ -1,6 +1,7 @@
 package v2api
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"math"
@@ -19,10 +20,7 @@ func (a *api) wait(w http.ResponseWriter, r *http.Request, request *request) err
 		return err
 	}
 	view := a.server.View()
-	from := request.waitIndex
-	if from == 0 {
-		from = view.Rev + 1
-	}
+	from := cmp.Or(request.waitIndex, view.Rev+1)
 	changes, err := view.Changes(from)
 	if errors.Is(err, mvcc.ErrCompacted) {
 		return &v2store.Error{

@@ -4,6 +4,7 @@
 package v3api
 
 import (
+	"cmp"
 	"context"
 	"time"
 
@@ -60,10 +61,10 @@ type api struct {
 
 // New returns a gRPC server with all services of the API. It lives as long as the member.
 func New(s *server.Server, config Config) *rpc.Server {
-	set(&config.MaxRequestBytes, 3<<19)
-	set(&config.MaxTxnOps, 128)
-	set(&config.Election, time.Second)
-	set(&config.ProgressNotify, 10*time.Minute)
+	config.MaxRequestBytes = cmp.Or(config.MaxRequestBytes, 3<<19)
+	config.MaxTxnOps = cmp.Or(config.MaxTxnOps, 128)
+	config.Election = cmp.Or(config.Election, time.Second)
+	config.ProgressNotify = cmp.Or(config.ProgressNotify, 10*time.Minute)
 	if config.Callers == nil {
 		config.Callers, _ = identity.New(s, identity.Config{}) // which cannot be wrong
 	}
@@ -95,13 +96,6 @@ func (a *api) register(g grpc.ServiceRegistrar) {
 	etcdserverpb.RegisterClusterServer(g, &members{api: a})
 	etcdserverpb.RegisterMaintenanceServer(g, &maintenance{api: a})
 	etcdserverpb.RegisterAuthServer(g, &users{api: a})
-}
-
-func set[T comparable](value *T, unless T) {
-	var zero T
-	if *value == zero {
-		*value = unless
-	}
 }
 
 // do has all members apply a change, on behalf of whoever ctx names.

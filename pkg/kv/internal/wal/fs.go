@@ -12,6 +12,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/corebox-os/corebox/pkg/base/atomicfile"
+	"github.com/corebox-os/corebox/pkg/base/lists"
 	"github.com/corebox-os/corebox/pkg/kv/internal/reread"
 )
 
@@ -74,11 +75,7 @@ func (d *Dir) affords(size int) bool {
 // List returns the names of the files.
 func (d *Dir) List() ([]string, error) {
 	files, err := os.ReadDir(d.path)
-	var names []string
-	for _, file := range files {
-		names = append(names, file.Name())
-	}
-	return names, err
+	return lists.Map(files, os.DirEntry.Name), err
 }
 
 // Open opens a segment that is there.

@@ -5,8 +5,9 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
-	"slices"
 	"strconv"
+
+	"github.com/corebox-os/corebox/pkg/base/lists"
 )
 
 // A request has the fields of a packet.
@@ -107,11 +108,10 @@ func (s *server) respond(kind byte, d *decoder) (response, error) {
 		extension := string(d.bytes())
 		matches = func(o operation) bool { return o.version != "" && o.name+extensionSuffix == extension }
 	}
-	i := slices.IndexFunc(s.operations, matches)
-	if i < 0 {
+	o, found := lists.Find(s.operations, matches)
+	if !found {
 		return response{}, errors.ErrUnsupported
 	}
-	o := s.operations[i]
 	if !s.permits(o) {
 		_, _ = fmt.Fprintf(s.log, "user %s: refused %q\n", s.User, o.name)
 		return response{}, fs.ErrPermission

@@ -7,6 +7,7 @@ import (
 
 	"github.com/corebox-os/corebox/pkg/base/atomicfile"
 	"github.com/corebox-os/corebox/pkg/base/hostnet"
+	"github.com/corebox-os/corebox/pkg/base/jsonfile"
 	"github.com/corebox-os/corebox/pkg/login/lockout"
 	"github.com/corebox-os/corebox/pkg/login/sshconfig"
 	"github.com/corebox-os/corebox/pkg/model/firewall/rules"
@@ -85,8 +86,7 @@ type stored interface {
 
 func read[T stored](root, name string) (value T, ok bool) {
 	var decoded T
-	text, err := os.ReadFile(filepath.Join(root, name))
-	if err != nil || json.Unmarshal(text, &decoded) != nil {
+	if jsonfile.Read(filepath.Join(root, name), &decoded) != nil {
 		return value, false
 	}
 	return decoded, true

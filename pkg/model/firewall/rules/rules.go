@@ -13,6 +13,7 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/corebox-os/corebox/pkg/base/lists"
 	"github.com/corebox-os/corebox/pkg/model/labels"
 )
 
@@ -158,11 +159,7 @@ func networkString(network netip.Prefix) string {
 }
 
 func commaList[T fmt.Stringer](items []T) string {
-	var texts []string
-	for _, item := range items {
-		texts = append(texts, item.String())
-	}
-	return strings.Join(texts, ",")
+	return strings.Join(lists.Map(items, T.String), ",")
 }
 
 // CoversTCP reports whether the rule is about a TCP port, whatever its sources.

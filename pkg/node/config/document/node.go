@@ -7,6 +7,8 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+
+	"github.com/corebox-os/corebox/pkg/base/lists"
 )
 
 // Limits on a document. Nodes and text are counted with YAML aliases expanded.
@@ -59,12 +61,7 @@ func (n *Node) Get(name string) *Node {
 	if n == nil || n.Kind != Map {
 		return nil
 	}
-	for _, child := range n.Children {
-		if child.Name == name && child.Kind != Null {
-			return child
-		}
-	}
-	return nil
+	return lists.First(n.Children, func(child *Node) bool { return child.Name == name && child.Kind != Null })
 }
 
 // Take is Get, and removes the key.

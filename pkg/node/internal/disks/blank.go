@@ -3,6 +3,7 @@
 package disks
 
 import (
+	"cmp"
 	"slices"
 	"strconv"
 
@@ -45,10 +46,7 @@ func Blank(s types.Storage) Remainder {
 func partitionNames(d types.Disk) (names []string) {
 	whole, _, _ := find(d.Device) // isBlank reports a disk that is missing
 	for i, p := range d.Partitions {
-		number := p.Number
-		if number == 0 {
-			number = i + 1
-		}
+		number := cmp.Or(p.Number, i+1)
 		suffix := strconv.Itoa(number)
 		names = append(names, d.Device+"-part"+suffix, whole.Path+suffix, whole.Path+"p"+suffix,
 			"/dev/disk/by-partlabel/"+value(p.Label), "/dev/disk/by-partuuid/"+value(p.GUID))

@@ -15,6 +15,7 @@ import (
 	"github.com/coreos/ignition/v2/config/v3_5/types"
 	"golang.org/x/sys/unix"
 
+	"github.com/corebox-os/corebox/pkg/base/lists"
 	"github.com/corebox-os/corebox/pkg/disk"
 	"github.com/corebox-os/corebox/pkg/disk/dm"
 	"github.com/corebox-os/corebox/pkg/disk/gpt"
@@ -197,9 +198,5 @@ func encryptionSector(d *disk.Disk) int {
 
 // Encrypted returns the volumes that Apply has opened.
 func (w *Work) Encrypted() []Encrypted {
-	var volumes []Encrypted
-	for _, v := range w.encrypted {
-		volumes = append(volumes, Encrypted{Name: v.Name, UUID: v.header.UUID, Device: *v.Device})
-	}
-	return volumes
+	return lists.Map(w.encrypted, func(v *encrypted) Encrypted { return Encrypted{Name: v.Name, UUID: v.header.UUID, Device: *v.Device} })
 }

@@ -7,6 +7,7 @@ import (
 
 	"github.com/coreos/ignition/v2/config/v3_5/types"
 
+	"github.com/corebox-os/corebox/pkg/base/lists"
 	"github.com/corebox-os/corebox/pkg/disk/gpt"
 	"github.com/corebox-os/corebox/pkg/disk/sealed/handover"
 	"github.com/corebox-os/corebox/pkg/node/config"
@@ -23,11 +24,7 @@ func mappedNames(name string) []string {
 
 // luksEntry returns the entry of storage.luks that provides a device.
 func luksEntry(s types.Storage, device string) (types.Luks, bool) {
-	i := slices.IndexFunc(s.Luks, func(l types.Luks) bool { return slices.Contains(mappedNames(l.Name), device) })
-	if i < 0 {
-		return types.Luks{}, false
-	}
-	return s.Luks[i], true
+	return lists.Find(s.Luks, func(l types.Luks) bool { return slices.Contains(mappedNames(l.Name), device) })
 }
 
 // HasKeyFile is false if the node generates the key of a volume.

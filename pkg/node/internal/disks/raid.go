@@ -14,6 +14,7 @@ import (
 
 	"github.com/coreos/ignition/v2/config/v3_5/types"
 
+	"github.com/corebox-os/corebox/pkg/base/lists"
 	"github.com/corebox-os/corebox/pkg/disk"
 	"github.com/corebox-os/corebox/pkg/disk/block"
 )
@@ -192,9 +193,5 @@ func (h Host) Assemble(ctx context.Context, a Array) error {
 
 // Arrays returns the arrays that Apply has started.
 func (w *Work) Arrays() []Array {
-	var arrays []Array
-	for _, a := range w.arrays {
-		arrays = append(arrays, Array{Name: a.Name, UUID: a.uuid, Members: len(a.members)})
-	}
-	return arrays
+	return lists.Map(w.arrays, func(a array) Array { return Array{Name: a.Name, UUID: a.uuid, Members: len(a.members)} })
 }

@@ -13,6 +13,7 @@ import (
 
 	"github.com/coreos/ignition/v2/config/v3_5/types"
 
+	"github.com/corebox-os/corebox/pkg/base/lists"
 	"github.com/corebox-os/corebox/pkg/disk"
 	"github.com/corebox-os/corebox/pkg/disk/blkid"
 	"github.com/corebox-os/corebox/pkg/disk/block"
@@ -97,11 +98,7 @@ func (h Host) Survey(c *config.Config, report *document.Report) *Work {
 }
 
 func (w *Work) tableOf(device string) (table, bool) {
-	i := slices.IndexFunc(w.tables, func(t table) bool { return t.device == device })
-	if i < 0 {
-		return table{}, false
-	}
-	return w.tables[i], true
+	return lists.Find(w.tables, func(t table) bool { return t.device == device })
 }
 
 func (w *Work) surveyDisk(given types.Disk) (renumbered []string, err error) {

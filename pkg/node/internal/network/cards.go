@@ -9,6 +9,8 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+
+	"github.com/corebox-os/corebox/pkg/base/lists"
 )
 
 // A Card is a physical or paravirtual Ethernet interface.
@@ -82,9 +84,6 @@ func (cards Cards) matching(m match) (found Cards) {
 
 // String lists the cards for an error message.
 func (cards Cards) String() string {
-	var list []string
-	for _, c := range cards {
-		list = append(list, fmt.Sprintf("%s (%s)", c.Name, c.MAC))
-	}
+	list := lists.Map(cards, func(c Card) string { return fmt.Sprintf("%s (%s)", c.Name, c.MAC) })
 	return cmp.Or(strings.Join(list, ", "), "none")
 }

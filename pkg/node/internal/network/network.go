@@ -9,6 +9,7 @@ import (
 	"net/netip"
 	"slices"
 
+	"github.com/corebox-os/corebox/pkg/base/lists"
 	"github.com/corebox-os/corebox/pkg/node/config/document"
 )
 
@@ -101,12 +102,7 @@ func (c *Config) Addresses() (list []netip.Addr) {
 }
 
 func (c *Config) find(id string) *link {
-	for _, l := range c.links {
-		if l.id == id {
-			return l
-		}
-	}
-	return nil
+	return lists.First(c.links, func(l *link) bool { return l.id == id })
 }
 
 func (l *link) addressed() bool { return l.dhcp4 || l.dhcp6 || len(l.addresses) > 0 }

@@ -7,6 +7,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/corebox-os/corebox/pkg/base/lists"
 	"github.com/corebox-os/corebox/pkg/node/config/document"
 )
 
@@ -78,10 +79,7 @@ func oneIP(r reader, n *node) string {
 }
 
 func manyIPs(r reader, n *node) string {
-	var list []string
-	for _, word := range r.words(n) {
-		list = append(list, oneIP(r, word))
-	}
+	list := lists.Map(r.words(n), func(word *node) string { return oneIP(r, word) })
 	return strings.Join(list, " ")
 }
 

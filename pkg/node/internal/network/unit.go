@@ -3,6 +3,8 @@ package network
 import (
 	"slices"
 	"strings"
+
+	"github.com/corebox-os/corebox/pkg/base/lists"
 )
 
 // A unit is a file in systemd's syntax.
@@ -59,9 +61,6 @@ func (u *unit) take(settings []setting, from, to string) {
 }
 
 func (u unit) String() string {
-	var parts []string
-	for _, s := range u {
-		parts = append(parts, "["+s.name+"]\n"+strings.Join(s.lines, "\n")+"\n")
-	}
+	parts := lists.Map(u, func(s *section) string { return "[" + s.name + "]\n" + strings.Join(s.lines, "\n") + "\n" })
 	return strings.Join(parts, "\n")
 }

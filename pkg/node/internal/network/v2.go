@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"slices"
 
+	"github.com/corebox-os/corebox/pkg/base/lists"
 	"github.com/corebox-os/corebox/pkg/node/config/document"
 )
 
@@ -131,10 +132,7 @@ func (r reader) v2Automatic(l *link, n *node) {
 	}
 	r.withoutEffect(n, "optional-addresses")
 	if given := n.Get("link-local"); given != nil {
-		var families []string
-		for _, family := range r.Items(given) {
-			families = append(families, oneOf("ipv4", "ipv6")(r, family))
-		}
+		families := lists.Map(r.Items(given), func(family *document.Node) string { return oneOf("ipv4", "ipv6")(r, family) })
 		l.noLinkLocal = !slices.Contains(families, "ipv6")
 		l.linkLocal4 = slices.Contains(families, "ipv4")
 	}

@@ -4,6 +4,8 @@ import (
 	"path"
 	"slices"
 	"strings"
+
+	"github.com/corebox-os/corebox/pkg/base/lists"
 )
 
 // SectionsOf returns the sections that a unit may have, by the suffix of its name.
@@ -61,10 +63,5 @@ func Cycle(unit string, all Settings) string {
 	if path.Ext(unit) != ".service" || IsNo(all.Last("Unit", "DefaultDependencies")) {
 		return ""
 	}
-	for _, later := range all.Words("Unit", "Before") {
-		if isAmong(later, early) {
-			return later
-		}
-	}
-	return ""
+	return lists.First(all.Words("Unit", "Before"), func(later string) bool { return isAmong(later, early) })
 }

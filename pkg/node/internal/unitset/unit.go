@@ -2,13 +2,13 @@ package unitset
 
 import (
 	"cmp"
-	"maps"
 	"path"
 	"slices"
 	"strings"
 
 	systemd "github.com/coreos/go-systemd/v22/unit"
 
+	"github.com/corebox-os/corebox/pkg/base/lists"
 	"github.com/corebox-os/corebox/pkg/node/internal/systemdconf"
 )
 
@@ -95,7 +95,7 @@ func (s *Set) namesOf(name string) []string {
 
 // dropInsOf returns the drop-ins for some names in the order in which they apply. Of those with one file name, a file
 // outside the image wins, and then the one for the earlier name.
-func (s *Set) dropInsOf(names []string) (sorted []string) {
+func (s *Set) dropInsOf(names []string) []string {
 	files := map[string]string{}
 	for _, name := range names {
 		for _, file := range s.dropIns[name] {
@@ -105,10 +105,7 @@ func (s *Set) dropInsOf(names []string) (sorted []string) {
 			}
 		}
 	}
-	for _, name := range slices.Sorted(maps.Keys(files)) {
-		sorted = append(sorted, files[name])
-	}
-	return sorted
+	return lists.InKeyOrder(files)
 }
 
 // linked returns the units in the directories that a unit with some names has for some kinds of dependencies.

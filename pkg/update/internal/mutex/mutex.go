@@ -18,6 +18,8 @@ import (
 	"fmt"
 	"strings"
 	"time"
+
+	"github.com/corebox-os/corebox/pkg/base/clock"
 )
 
 const (
@@ -104,10 +106,8 @@ func await(ctx context.Context, store Store, waiting func()) (expired string, er
 		if asked.Sub(since) >= expiry {
 			return seen, nil
 		}
-		select {
-		case <-ctx.Done():
+		if !clock.Sleep(ctx, interval+time.Since(since)/10) {
 			return "", ctx.Err()
-		case <-time.After(interval + time.Since(since)/10):
 		}
 	}
 }

@@ -3,6 +3,7 @@ package plan
 import (
 	"slices"
 
+	"github.com/corebox-os/corebox/pkg/base/lists"
 	"github.com/corebox-os/corebox/pkg/update/manifest"
 )
 
@@ -23,11 +24,7 @@ type Withdrawals []Withdrawal
 
 // Reason returns why a root was withdrawn, or "".
 func (all Withdrawals) Reason(rootHash string) string {
-	i := slices.IndexFunc(all, func(w Withdrawal) bool { return w.RootHash == rootHash })
-	if i < 0 {
-		return ""
-	}
-	return all[i].Reason
+	return lists.First(all, func(w Withdrawal) bool { return w.RootHash == rootHash }).Reason
 }
 
 // Learn returns the list with the withdrawals of a manifest added.

@@ -17,6 +17,7 @@ import (
 	"github.com/sirupsen/logrus"
 
 	"github.com/corebox-os/corebox/pkg/base/clock"
+	"github.com/corebox-os/corebox/pkg/base/lists"
 	"github.com/corebox-os/corebox/pkg/cluster/boxconn"
 	"github.com/corebox-os/corebox/pkg/cluster/discovery/internal/probe"
 	"github.com/corebox-os/corebox/pkg/cluster/local"
@@ -198,9 +199,5 @@ func describe(c container.InspectResponse) known {
 func (w *Watcher) List() []service.Container {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	var all []service.Container
-	for _, id := range slices.Sorted(maps.Keys(w.containers)) {
-		all = append(all, w.containers[id].Container)
-	}
-	return all
+	return lists.Map(slices.Sorted(maps.Keys(w.containers)), func(id string) service.Container { return w.containers[id].Container })
 }

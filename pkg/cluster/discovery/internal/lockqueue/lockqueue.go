@@ -14,6 +14,7 @@ import (
 	"go.etcd.io/etcd/api/v3/mvccpb"
 	clientv3 "go.etcd.io/etcd/client/v3"
 
+	"github.com/corebox-os/corebox/pkg/base/lists"
 	"github.com/corebox-os/corebox/pkg/model/layout"
 )
 
@@ -84,11 +85,7 @@ func Sorted(entries []Entry) Queue {
 
 // Find returns the entry with a key.
 func (q Queue) Find(key string) (Entry, bool) {
-	i := slices.IndexFunc(q, func(e Entry) bool { return e.Key == key })
-	if i < 0 {
-		return Entry{}, false
-	}
-	return q[i], true
+	return lists.Find(q, func(e Entry) bool { return e.Key == key })
 }
 
 // OwnerOf returns the lock that has claimed a floating address first, or "".

@@ -15,6 +15,7 @@ import (
 	"github.com/miekg/dns"
 	"golang.org/x/net/netutil"
 
+	"github.com/corebox-os/corebox/pkg/base/lists"
 	"github.com/corebox-os/corebox/pkg/cluster/discovery/internal/zone"
 )
 
@@ -142,11 +143,6 @@ func (s *Server) reply(ctx context.Context, q *dns.Msg, network string, access A
 	return reply
 }
 
-func countOPT(q *dns.Msg) (n int) {
-	for _, record := range q.Extra {
-		if record.Header().Rrtype == dns.TypeOPT {
-			n++
-		}
-	}
-	return n
+func countOPT(q *dns.Msg) int {
+	return lists.Count(q.Extra, func(record dns.RR) bool { return record.Header().Rrtype == dns.TypeOPT })
 }

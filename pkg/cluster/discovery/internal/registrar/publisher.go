@@ -12,6 +12,7 @@ import (
 	clientv3 "go.etcd.io/etcd/client/v3"
 
 	"github.com/corebox-os/corebox/pkg/base/cadence"
+	"github.com/corebox-os/corebox/pkg/base/tasks"
 	"github.com/corebox-os/corebox/pkg/cluster/keyspace"
 	"github.com/corebox-os/corebox/pkg/model/service"
 )
@@ -83,10 +84,7 @@ func (p *Publisher) setLocked(key, value string) {
 		p.wanted[key] = value
 		delete(p.deleted, key)
 	}
-	select {
-	case p.wake <- struct{}{}:
-	default:
-	}
+	tasks.Wake(p.wake)
 }
 
 // Observe takes a key as the store has it, with no value if it was deleted. A difference is

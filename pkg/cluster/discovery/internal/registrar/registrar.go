@@ -8,6 +8,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
 	"net/netip"
 	"reflect"
 	"slices"
@@ -18,6 +19,7 @@ import (
 
 	"github.com/corebox-os/corebox/pkg/base/cadence"
 	"github.com/corebox-os/corebox/pkg/base/drainer"
+	"github.com/corebox-os/corebox/pkg/base/tasks"
 	"github.com/corebox-os/corebox/pkg/cluster/discovery/internal/probe"
 	"github.com/corebox-os/corebox/pkg/model/service"
 )
@@ -85,10 +87,7 @@ func (r *Registrar) Set(ctx context.Context, source string, definitions []servic
 				refused[d.ID] = err
 			}
 		} else if d.Check.Kind == service.CheckContainer {
-			select {
-			case m.recheck <- struct{}{}:
-			default:
-			}
+			tasks.Wake(m.recheck)
 		}
 	}
 	return refused
@@ -169,11 +168,7 @@ func (r *Registrar) record(ctx context.Context, m *monitor, err error) {
 func (r *Registrar) States() []State {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	var monitors []*monitor
-	for _, m := range r.monitors {
-		monitors = append(monitors, m)
-	}
-	slices.SortFunc(monitors, func(a, b *monitor) int { return service.Compare(a.instance, b.instance) })
+	monitors := slices.SortedFunc(maps.Values(r.monitors), func(a, b *monitor) int { return service.Compare(a.instance, b.instance) })
 	states := []State{}
 	for _, m := range monitors {
 		d := m.definition

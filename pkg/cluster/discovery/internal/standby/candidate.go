@@ -9,6 +9,7 @@ import (
 	"github.com/sirupsen/logrus"
 
 	"github.com/corebox-os/corebox/pkg/base/cadence"
+	"github.com/corebox-os/corebox/pkg/base/tasks"
 	"github.com/corebox-os/corebox/pkg/cluster/discovery/internal/fence"
 	"github.com/corebox-os/corebox/pkg/cluster/discovery/internal/lockqueue"
 	"github.com/corebox-os/corebox/pkg/model/lockfile"
@@ -76,15 +77,8 @@ func (c *candidate) want(change func(*wish)) {
 	before := c.wish
 	change(&c.wish)
 	if c.wish.differs(before) {
-		poke(c.wake)
-		poke(c.host.wake)
-	}
-}
-
-func poke(wake chan<- struct{}) {
-	select {
-	case wake <- struct{}{}:
-	default:
+		tasks.Wake(c.wake)
+		tasks.Wake(c.host.wake)
 	}
 }
 
@@ -246,7 +240,7 @@ func (c *candidate) queue(ctx context.Context, w wish, report report, now *outco
 		return err
 	}
 	if c.files.Phase() == fence.Idle {
-		poke(c.host.wake)
+		tasks.Wake(c.host.wake)
 	}
 	return nil
 }

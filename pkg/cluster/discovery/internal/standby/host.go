@@ -14,6 +14,7 @@ import (
 
 	"github.com/corebox-os/corebox/pkg/base/cadence"
 	"github.com/corebox-os/corebox/pkg/base/clock"
+	"github.com/corebox-os/corebox/pkg/base/tasks"
 	"github.com/corebox-os/corebox/pkg/box/projectdir"
 	"github.com/corebox-os/corebox/pkg/cluster/discovery/internal/fence"
 	"github.com/corebox-os/corebox/pkg/cluster/discovery/internal/lockqueue"
@@ -73,7 +74,7 @@ func (h *host) run(ctx context.Context) {
 		h.last = now
 		h.mu.Unlock()
 		if now.ready.differs(before.ready) || now.unfit != before.unfit {
-			poke(h.c.wake)
+			tasks.Wake(h.c.wake)
 		}
 		pause := inspectEvery
 		if now.unfit == cannotStartYet {

@@ -9,6 +9,7 @@ import (
 	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
 	clientv3 "go.etcd.io/etcd/client/v3"
 
+	"github.com/corebox-os/corebox/pkg/base/tasks"
 	"github.com/corebox-os/corebox/pkg/cluster/discovery/internal/lockqueue"
 	"github.com/corebox-os/corebox/pkg/cluster/keyspace"
 	"github.com/corebox-os/corebox/pkg/cluster/mirror"
@@ -80,8 +81,8 @@ func (p *queueKey) leave(ctx context.Context) error {
 // watch pokes wake at each change of the queue, until ctx ends. It only saves time.
 func (p *queueKey) watch(ctx context.Context, wake chan<- struct{}) {
 	mirror.Follow(ctx, p.store, keyspace.Prefix(p.prefix), mirror.Follower{
-		Load:   func() (func(*mvccpb.KeyValue), func()) { return func(*mvccpb.KeyValue) {}, func() { poke(wake) } },
-		Change: func([]*mvccpb.Event) { poke(wake) },
+		Load:   func() (func(*mvccpb.KeyValue), func()) { return func(*mvccpb.KeyValue) {}, func() { tasks.Wake(wake) } },
+		Change: func([]*mvccpb.Event) { tasks.Wake(wake) },
 		Failed: func(error) {}, // the rounds report it
 	})
 }

@@ -8,7 +8,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"maps"
 	"os"
 	"path/filepath"
 	"slices"
@@ -18,6 +17,8 @@ import (
 	"github.com/sirupsen/logrus"
 	clientv3 "go.etcd.io/etcd/client/v3"
 
+	"github.com/corebox-os/corebox/pkg/base/lists"
+	"github.com/corebox-os/corebox/pkg/base/tasks"
 	"github.com/corebox-os/corebox/pkg/cluster/discovery/internal/fence"
 	"github.com/corebox-os/corebox/pkg/model/lockfile"
 )
@@ -149,7 +150,7 @@ func (l *Locks) SetDrain(drain Drain) {
 func (l *Locks) ContainersChanged() {
 	for _, c := range l.all() {
 		if c.files.Phase() == fence.Idle {
-			poke(c.host.wake)
+			tasks.Wake(c.host.wake)
 		}
 	}
 }
@@ -157,13 +158,10 @@ func (l *Locks) ContainersChanged() {
 // Wait returns when every candidate has stopped. Call it AFTER the last Set.
 func (l *Locks) Wait() { l.running.Wait() }
 
-func (l *Locks) all() (candidates []*candidate) {
+func (l *Locks) all() []*candidate {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	for _, name := range slices.Sorted(maps.Keys(l.candidates)) {
-		candidates = append(candidates, l.candidates[name])
-	}
-	return candidates
+	return lists.InKeyOrder(l.candidates)
 }
 
 // A State is what the node knows of one of its locks.
@@ -178,11 +176,8 @@ type State struct {
 }
 
 // States returns the locks, sorted by name.
-func (l *Locks) States() (states []State) {
-	for _, c := range l.all() {
-		states = append(states, c.state())
-	}
-	return states
+func (l *Locks) States() []State {
+	return lists.Map(l.all(), (*candidate).state)
 }
 
 // CheckNow is States for a trial. It asks systemd now, and counts as a problem whatever is unfinished.

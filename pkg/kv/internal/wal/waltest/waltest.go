@@ -4,6 +4,7 @@ package waltest
 import (
 	"errors"
 	"io/fs"
+	"maps"
 	"math/rand/v2"
 	"slices"
 
@@ -38,11 +39,7 @@ func (c *Disk) File(name string) []byte { return c.files[name].now }
 
 // List returns the names of the files.
 func (c *Disk) List() ([]string, error) {
-	var names []string
-	for name := range c.files {
-		names = append(names, name)
-	}
-	return names, nil
+	return slices.Collect(maps.Keys(c.files)), nil
 }
 
 // Open returns a file that is there.
