@@ -10,7 +10,7 @@ import (
 	"github.com/corebox-os/corebox/pkg/control/stage"
 )
 
-// maxUnreported is how long a soak goes on for a canary that does not report its last checks, because its release is too old or
+// maxUnreported is how long a soak goes on for a canary that does not report its last checks, because
 // a workstation drives. Such a node runs its health checks once a minute.
 const maxUnreported = 90 * time.Second
 

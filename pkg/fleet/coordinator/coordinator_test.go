@@ -59,7 +59,7 @@ func TestANewNameWaitsForTheLockOfANodeThatIsDown(t *testing.T) {
 	for _, name := range []string{"down", "up"} {
 		f.put(layout.Nodes+name, `{"name":"`+name+`"}`)
 	}
-	f.put(layout.Live+"up", `{"compose":8}`)
+	f.put(layout.Live+"up", `{"compose":9}`)
 	f.put(layout.Progress+"up", "{}")
 	require.NoError(t, f.setProject(project.Service{Name: "old", Lock: &project.Lock{Name: "shop-old"}}))
 	held := project.AssignmentRef{Document: f.open().Groups["shop"].Latest().Digest, Services: 1}

@@ -16,10 +16,10 @@ import (
 
 func TestTheNextCoordinatorKnowsWhatWorkedBeforeARollout(t *testing.T) {
 	f := newFleet(t)
-	const healthy, broken = `{"compose":8}`, `{"compose":8,"findings":[{"kind":"workload","application":"shop","service":"web","name":"shop-web-1","cause":"is unhealthy"}]}`
-	const typed = `{"compose":8,"findings":[{"kind":"workload","application":"shop","service":"web","name":"front","who":"it","cause":"has exited"}]}`
-	const cut = `{"compose":8,"findings":[{"kind":"further","hides":[{"kind":"workload","application":"shop"}]}]}`
-	for name, status := range map[string]string{"n1": healthy, "n2": broken, "n3": `{"compose":8}`, "n4": typed, "n5": cut} {
+	const healthy, broken = `{"compose":9}`, `{"compose":9,"findings":[{"kind":"workload","application":"shop","service":"web","name":"shop-web-1","cause":"is unhealthy"}]}`
+	const typed = `{"compose":9,"findings":[{"kind":"workload","application":"shop","service":"web","name":"front","who":"it","cause":"has exited"}]}`
+	const cut = `{"compose":9,"findings":[{"kind":"further","hides":[{"kind":"workload","application":"shop"}]}]}`
+	for name, status := range map[string]string{"n1": healthy, "n2": broken, "n3": `{"compose":9}`, "n4": typed, "n5": cut} {
 		f.put(layout.Nodes+name, `{"name":"`+name+`"}`)
 		f.put(layout.Live+name, status)
 	}

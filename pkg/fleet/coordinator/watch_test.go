@@ -22,7 +22,7 @@ func TestOnlyNewProblemsCountAgainstAConfig(t *testing.T) {
 	f.put(layout.Nodes+"n1", `{"name":"n1"}`)
 	f.put(layout.Specs+"web", keys.Specs.At("web").Encode(rollout.Group{Revisions: []rollout.Revision{{Number: 1, Digest: "d", Strategy: rollout.Strategy{Parallel: 1}}}}))
 	problems := func(findings string) (texts []string) {
-		f.put(layout.Live+"n1", `{"compose":8,"findings":[`+findings+`]}`)
+		f.put(layout.Live+"n1", `{"compose":9,"findings":[`+findings+`]}`)
 		c := f.coordinator(t.Context())
 		f.work(c)
 		for _, a := range c.harm(c.State(), time.Now())["web"].Ailments {

@@ -59,14 +59,17 @@ func (b Baseline) dropStale() {
 	}
 }
 
-// expects says whether something has to work. What the baseline does not know has to only if it is required.
-func (b Baseline) expects(name string, required bool) bool {
+// about returns what the baseline says of one thing. What it does not know has to work only if it is required.
+func (b Baseline) about(name string, required bool) baseline.Baseline[string] {
 	before := baseline.Baseline[string]{Others: baseline.Of(required)}
 	if worked, known := b.Works[name]; known {
 		before.States = map[string]baseline.State{name: baseline.Of(worked)}
 	}
-	return before.Expects(name)
+	return before
 }
+
+// requires is for a thing that has to work unless it failed before.
+func (b Baseline) requires(name string) bool { return b.about(name, true).Expects(name) }
 
 // worked lists the names with a prefix that worked, without the prefix.
 func (b Baseline) worked(prefix string) []string {

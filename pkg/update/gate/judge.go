@@ -6,6 +6,8 @@ import (
 	"slices"
 	"strings"
 	"time"
+
+	"github.com/corebox-os/corebox/pkg/model/baseline"
 )
 
 const (
@@ -117,15 +119,18 @@ func (b Baseline) judge(now survey) verdict {
 
 // regression says what is wrong with something that worked before, or is new and required.
 func (b Baseline) regression(name string, r result) string {
-	switch {
-	case r.exempt, !b.expects(name, r.required):
-		return ""
-	case r.problem != "":
-		return r.problem
-	case r.young && b.Works[name]:
-		return fmt.Sprintf("has not stayed up for %v", settle)
+	problem := r.problem
+	if problem == "" && r.young && b.Works[name] {
+		problem = fmt.Sprintf("has not stayed up for %v", settle)
 	}
-	return ""
+	now := baseline.Of(problem == "")
+	if r.exempt {
+		now = baseline.Removed
+	}
+	if !b.about(name, r.required).IsWorse(name, now) {
+		return ""
+	}
+	return problem
 }
 
 // excuses says whether an outage can explain a regression. Without a quorum, anything of the

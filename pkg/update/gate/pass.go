@@ -82,7 +82,7 @@ func (n Node) beginTrial(ctx context.Context) (expectation, error) {
 
 // awaitsBoot says whether multi-user.target can be expected before the gate passes.
 func (t expectation) awaitsBoot() bool {
-	return t.expects(unitPrefix+multiUser, true) && t.afterGate[multiUser] == nil
+	return t.requires(unitPrefix+multiUser) && t.afterGate[multiUser] == nil
 }
 
 // joinBoot waits for the boot's own job, which costs less than polling. The comparison judges

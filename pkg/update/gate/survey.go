@@ -100,7 +100,7 @@ func (n Node) surveyChecks(ctx context.Context, s survey, b Baseline) {
 	s["health checks"] = result{problem: problem(err), required: true}
 	for _, check := range health.Binding(checks) {
 		name := checkPrefix + check.Name
-		if b.expects(name, true) {
+		if b.requires(name) {
 			s[name] = result{problem: problem(run(ctx, check)), required: true}
 		}
 	}

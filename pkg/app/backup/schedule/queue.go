@@ -18,8 +18,8 @@ import (
 // queueTTL is how many seconds a node that has died keeps its place in the queue of a repository.
 const queueTTL = 30
 
-// A place is a node's entry in that queue.
-type place struct {
+// A ticket is a node's entry in that queue.
+type ticket struct {
 	IsAwaited bool `json:"awaited,omitempty"` // somebody waits for its backup
 }
 
@@ -40,7 +40,7 @@ func (t *Task) AwaitOtherNodes(ctx context.Context, notef func(string, ...any)) 
 		defer cancel()
 		_, _ = t.Store.Revoke(brief, lease.ID) // or it expires
 	}
-	queue := keyspace.Map[place](layout.Locks + "backups:" + t.Group + "/")
+	queue := keyspace.Map[ticket](layout.Locks + "backups:" + t.Group + "/")
 	name := t.NodeName + "/backup" // a later operation of this node takes the place over
 	renewals, err := t.Store.KeepAlive(alive, lease.ID)
 	if err == nil {
@@ -48,12 +48,12 @@ func (t *Task) AwaitOtherNodes(ctx context.Context, notef func(string, ...any)) 
 			for range renewals {
 			}
 		}()
-		err = keyspace.Commit(brief, t.Store, nil, queue.At(name).PutUnder(lease.ID, place{IsAwaited: t.GiveWay == nil}))
+		err = keyspace.Commit(brief, t.Store, nil, queue.At(name).PutUnder(lease.ID, ticket{IsAwaited: t.GiveWay == nil}))
 	}
 	waiting := time.AfterFunc(3*time.Second, func() { notef("waiting for the backups of %s on another node", t.Group) })
 	defer waiting.Stop()
 	for err == nil {
-		var first []keyspace.Entry[place]
+		var first []keyspace.Entry[ticket]
 		first, _, err = queue.Fetch(ctx, t.Store, keyspace.FirstCreated())
 		if err == nil && (len(first) == 0 || first[0].Name == name) {
 			if t.GiveWay != nil {
@@ -68,8 +68,8 @@ func (t *Task) AwaitOtherNodes(ctx context.Context, notef func(string, ...any)) 
 }
 
 // yieldToOtherNodes ends a scheduled backup when somebody waits behind it in the queue. It returns when ctx ends.
-func (t *Task) yieldToOtherNodes(ctx context.Context, queue keyspace.Map[place]) {
-	isAwaited := func(e keyspace.Entry[place]) bool { return e.Value.IsAwaited }
+func (t *Task) yieldToOtherNodes(ctx context.Context, queue keyspace.Map[ticket]) {
+	isAwaited := func(e keyspace.Entry[ticket]) bool { return e.Value.IsAwaited }
 	for host := t.Host(); ctx.Err() == nil; host.Sleep(ctx, 3*time.Second) {
 		places, _, err := queue.Fetch(ctx, t.Store, keyspace.Stale())
 		if err == nil && slices.ContainsFunc(places, isAwaited) {

@@ -217,9 +217,8 @@ type UpgradeFacts struct {
 	CommandLine string         `json:"commandLine"` // the kernel's
 	Publisher   bool           `json:"publisher"`   // the node has a trusted root
 	SecureBoot  bool           `json:"secureBoot"`
-	TakesDeltas bool           `json:"takesDeltas"` // always true; some clients refuse a node without it
-	// TakesOrders says that the node has the routes CommandUpdater, KeepBundle and OrderUpgrade, which version.Previous lacks.
-	TakesOrders bool `json:"takesOrders,omitempty"`
+	TakesDeltas bool           `json:"takesDeltas"`           // always true; some clients refuse a node without it
+	TakesOrders bool           `json:"takesOrders,omitempty"` // likewise
 }
 
 // An UpdaterCommand has one of the verbs check, cancel and rollback of control.Command.
