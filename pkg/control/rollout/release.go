@@ -283,10 +283,15 @@ func (u *upgrade) nextBatch() (changed bool) {
 	if !u.hasBatches() || len(u.ailments()) > 0 || slices.ContainsFunc(u.with(Staged), u.Batch.HasCanary) {
 		return false
 	}
+	// A poor canary is not chosen only because the better ones are busy for a moment.
+	awaitsBetter := u.Batch.Number == 0 && u.Strategy.Canary.Number > 0 && slices.ContainsFunc(u.Hosts, func(h Host) bool {
+		return u.refused[h.Name].Passes && !h.HasProblem && !u.isHeld(h)
+	})
 	var targets []target
 	for _, h := range u.Hosts {
+		isLeftOut := awaitsBetter && (h.Condition == Slow || h.HasProblem)
 		targets = append(targets, target{
-			name: h.Name, labels: h.Labels, isDue: u.isDue(h), isChanging: h.Condition == Changing,
+			name: h.Name, labels: h.Labels, isDue: u.isDue(h) && !isLeftOut, isChanging: h.Condition == Changing,
 			hasTried: h.Condition == Arrived && h.Online && !u.isHeld(h), provesNothing: h.Condition == Slow, hasProblem: h.HasProblem,
 		})
 	}

@@ -16,6 +16,7 @@ import (
 	"github.com/corebox-os/corebox/pkg/base/clock"
 	"github.com/corebox-os/corebox/pkg/cluster/events"
 	"github.com/corebox-os/corebox/pkg/cluster/keyspace"
+	"github.com/corebox-os/corebox/pkg/cluster/registry"
 	"github.com/corebox-os/corebox/pkg/control/keys"
 	"github.com/corebox-os/corebox/pkg/control/pools"
 	"github.com/corebox-os/corebox/pkg/control/rollout"
@@ -40,6 +41,9 @@ type coordinator struct {
 	source pools.Source
 	log    *logrus.Entry
 
+	settings registry.Settings
+	began    time.Time
+
 	details map[string][]stage.Details // by document
 	tied    map[string]int             // by group, the revision that tieCompanions has looked at
 
@@ -50,10 +54,10 @@ type coordinator struct {
 }
 
 func newCoordinator(log *logrus.Entry) *coordinator {
-	c := &coordinator{Cache: records.New(), log: log, details: map[string][]stage.Details{}, tied: map[string]int{}}
+	c := &coordinator{Cache: records.New(), log: log, began: time.Now(), details: map[string][]stage.Details{}, tied: map[string]int{}}
 	c.source = pools.Source{Nodes: c.Nodes, Live: c.Live, Groups: c.Rollouts, Progress: c.Progress}
 	c.Ranges = append(c.Ranges, keys.Specs.Range(), keyspace.Prefix(layout.Locks))
-	c.Bind(c.source.OwnBindings()...)
+	c.Bind(append(c.source.OwnBindings(), registry.SettingsKey.Into(&c.settings))...)
 	return c
 }
 
@@ -76,7 +80,11 @@ func (c *coordinator) decide(m runner.Moment) runner.Steps {
 		return runner.Steps{Writes: writes}
 	}
 	readVoters := runner.Steps{Jobs: []runner.Job{c.source.ReadVoters()}}
+	// A store that regains its quorum begins a term, and renews all leases. Until they can have ended, a status may be a dead node's.
+	doubt := c.began.Add(c.settings.LeaseTTL() + time.Second).Sub(m.Now)
 	switch at := slices.IndexFunc(cluster.Nodes, cluster.IsAsking); {
+	case at >= 0 && len(cluster.Nodes) > 1 && doubt > 0:
+		return runner.Steps{Wake: doubt}
 	case at >= 0 && !c.source.HasVoters(m.Now):
 		return readVoters
 	case at >= 0:

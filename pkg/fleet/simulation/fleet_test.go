@@ -27,7 +27,7 @@ import (
 )
 
 const (
-	leaseTTL = 7 * time.Second
+	leaseTTL = 3 * registry.DefaultHeartbeat
 	voters   = 3 // the first nodes
 )
 

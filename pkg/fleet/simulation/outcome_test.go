@@ -56,6 +56,8 @@ func (f *fleet) unsettled(mustSucceed bool) string {
 		if n.boot != nil && n.isActive && n.status.State == control.Waiting {
 			n.reboot()
 		}
+	}
+	for _, n := range f.nodes {
 		isStuck := !mustSucceed && n.boot != nil && len(n.problems) > 0
 		switch {
 		case n.boot == nil, n.isMidway(), permits[n.Name].IsGranted(), groups.Progress[n.Name].Turn != nil:

@@ -48,4 +48,4 @@ func requireLinearCost(t *testing.T, few, many int) {
 	require.Less(t, bytes, noise*fewBytes)
 }
 
-func TestTheStoresLoadGrowsWithTheNodes(t *testing.T) { requireLinearCost(t, 20, 60) }
+func TestTheStoresLoadGrowsWithTheNodes(t *testing.T) { requireLinearCost(t, 10, 40) }
