@@ -13,8 +13,8 @@ import (
 
 	"github.com/corebox-os/corebox/pkg/base/archive"
 	"github.com/corebox-os/corebox/pkg/base/cli"
+	"github.com/corebox-os/corebox/pkg/base/lists"
 	"github.com/corebox-os/corebox/pkg/base/owner"
-	"github.com/corebox-os/corebox/pkg/base/slicesx"
 )
 
 // exitFailure is GNU tar's code for everything that went wrong.
@@ -53,7 +53,7 @@ func Main(c *cli.Call) error {
 	if err := t.parse(c); err != nil {
 		return err
 	}
-	modes := slicesx.Count([]bool{t.create, t.extract, t.list, t.diff}, func(on bool) bool { return on })
+	modes := lists.Count([]bool{t.create, t.extract, t.list, t.diff}, func(on bool) bool { return on })
 	var err error
 	switch {
 	case modes != 1:

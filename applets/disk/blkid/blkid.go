@@ -8,7 +8,7 @@ import (
 	"strings"
 
 	"github.com/corebox-os/corebox/pkg/base/cli"
-	"github.com/corebox-os/corebox/pkg/base/slicesx"
+	"github.com/corebox-os/corebox/pkg/base/lists"
 	"github.com/corebox-os/corebox/pkg/disk/blkid"
 	"github.com/corebox-os/corebox/pkg/disk/block"
 )
@@ -50,7 +50,7 @@ func Main(c *cli.Call) error {
 	}
 	code := 0
 	if len(paths) == 0 {
-		paths = slicesx.Map(all, func(d block.Device) string { return d.Path })
+		paths = lists.Map(all, func(d block.Device) string { return d.Path })
 	} else {
 		code = exitNothing
 	}

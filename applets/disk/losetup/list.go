@@ -12,12 +12,12 @@ import (
 
 	"github.com/corebox-os/corebox/applets/internal/columns"
 	"github.com/corebox-os/corebox/pkg/base/cli"
-	"github.com/corebox-os/corebox/pkg/base/slicesx"
+	"github.com/corebox-os/corebox/pkg/base/lists"
 )
 
 func inUse() (devices []string) {
 	dirs, _ := filepath.Glob("/sys/block/loop*/loop") // the pattern is valid
-	return slicesx.Map(dirs, func(dir string) string { return "/dev/" + filepath.Base(filepath.Dir(dir)) })
+	return lists.Map(dirs, func(dir string) string { return "/dev/" + filepath.Base(filepath.Dir(dir)) })
 }
 
 // attribute reads sysfs, which needs no privileges. A detached device has no attributes.

@@ -7,7 +7,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/corebox-os/corebox/pkg/base/cli"
-	"github.com/corebox-os/corebox/pkg/base/slicesx"
+	"github.com/corebox-os/corebox/pkg/base/lists"
 	"github.com/corebox-os/corebox/pkg/disk/blkid"
 	"github.com/corebox-os/corebox/pkg/disk/block"
 	"github.com/corebox-os/corebox/pkg/disk/mount"
@@ -85,13 +85,13 @@ func columns() []column {
 }
 
 func names() []string {
-	return slicesx.Map(columns(), func(c column) string { return c.name })
+	return lists.Map(columns(), func(c column) string { return c.name })
 }
 
 func choose(wanted []string) ([]column, error) {
 	var chosen []column
 	for _, name := range wanted {
-		c, found := slicesx.Find(columns(), func(c column) bool { return strings.EqualFold(c.name, name) })
+		c, found := lists.Find(columns(), func(c column) bool { return strings.EqualFold(c.name, name) })
 		if !found {
 			return nil, cli.Usagef("unknown column %s; 'lsblk --help' lists them", name)
 		}

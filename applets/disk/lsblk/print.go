@@ -8,7 +8,7 @@ import (
 	"strings"
 	"unicode/utf8"
 
-	"github.com/corebox-os/corebox/pkg/base/slicesx"
+	"github.com/corebox-os/corebox/pkg/base/lists"
 )
 
 // branches draws the place of a row in the tree, with lines where the locale has them.
@@ -37,7 +37,7 @@ func (r row) branches() string {
 func printTable(w io.Writer, v *viewer, columns []column, rows []row, tree, header bool) {
 	lines := [][]string{}
 	if header {
-		names := slicesx.Map(columns, func(c column) string { return c.name })
+		names := lists.Map(columns, func(c column) string { return c.name })
 		lines = append(lines, names)
 	}
 	for _, r := range flatten(rows) {
@@ -137,7 +137,7 @@ func (c column) json(v *viewer, r row) string {
 	case c.name == "MOUNTPOINTS" && value == "":
 		return "[null]"
 	case c.name == "MOUNTPOINTS":
-		points := slicesx.Map(strings.Split(value, "\n"), quote)
+		points := lists.Map(strings.Split(value, "\n"), quote)
 		return "[" + strings.Join(points, ", ") + "]"
 	case value == "":
 		return "null"

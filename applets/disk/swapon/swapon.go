@@ -13,7 +13,7 @@ import (
 
 	"github.com/corebox-os/corebox/applets/internal/columns"
 	"github.com/corebox-os/corebox/pkg/base/cli"
-	"github.com/corebox-os/corebox/pkg/base/slicesx"
+	"github.com/corebox-os/corebox/pkg/base/lists"
 	"github.com/corebox-os/corebox/pkg/disk/mount"
 	"github.com/corebox-os/corebox/pkg/disk/swap"
 )
@@ -129,7 +129,7 @@ func list(w io.Writer, table columns.Options, areas []swap.Area, inBytes bool) e
 		}
 		return strings.TrimSuffix(fmt.Sprintf("%.1f", scaled), ".0") + units[:1]
 	}
-	rows := slicesx.Map(areas, func(a swap.Area) []string {
+	rows := lists.Map(areas, func(a swap.Area) []string {
 		return []string{a.Path, a.Type, size(a.Size), size(a.Used), strconv.Itoa(a.Priority)}
 	})
 	return table.Print(w, []columns.Column{

@@ -12,7 +12,7 @@ import (
 	"sync"
 
 	"github.com/corebox-os/corebox/pkg/base/cli"
-	"github.com/corebox-os/corebox/pkg/base/slicesx"
+	"github.com/corebox-os/corebox/pkg/base/lists"
 	"github.com/corebox-os/corebox/pkg/tools/batch"
 )
 
@@ -131,7 +131,7 @@ func (r *runner) replace(items *items, command []string, text string) error {
 		if err != nil {
 			return err
 		}
-		argv := slicesx.Map(command, func(word string) string { return strings.ReplaceAll(word, text, line.text) })
+		argv := lists.Map(command, func(word string) string { return strings.ReplaceAll(word, text, line.text) })
 		if err := r.start(argv); err != nil {
 			return err
 		}

@@ -10,7 +10,7 @@ import (
 	"github.com/corebox-os/corebox/applets/internal/repeated"
 	"github.com/corebox-os/corebox/pkg/app/client/apps"
 	"github.com/corebox-os/corebox/pkg/base/cli"
-	"github.com/corebox-os/corebox/pkg/base/slicesx"
+	"github.com/corebox-os/corebox/pkg/base/lists"
 	"github.com/corebox-os/corebox/pkg/cluster/registry"
 	"github.com/corebox-os/corebox/pkg/control/rollout"
 	"github.com/corebox-os/corebox/pkg/model/project"
@@ -28,7 +28,7 @@ func RolloutOptions() []string {
 
 // Flags returns options by their names. Intent reads each of them.
 func Flags(names ...string) (flags []ucli.Flag) {
-	return slicesx.Map(names, flagNamed)
+	return lists.Map(names, flagNamed)
 }
 
 // ChangeFlags is Flags for a verb that changes something. It adds --dry-run and --yes.

@@ -10,8 +10,8 @@ import (
 	"github.com/corebox-os/corebox/applets/internal/ctl"
 	"github.com/corebox-os/corebox/pkg/app/client/apps"
 	"github.com/corebox-os/corebox/pkg/app/client/plan"
+	"github.com/corebox-os/corebox/pkg/base/lists"
 	"github.com/corebox-os/corebox/pkg/base/series"
-	"github.com/corebox-os/corebox/pkg/base/slicesx"
 	"github.com/corebox-os/corebox/pkg/node/change"
 )
 
@@ -58,7 +58,7 @@ func (c *Command) printServices(ctx *ucli.Context, planned *apps.Change) error {
 // PrintPlanAsJSON takes the plan of a dry run.
 func (c *Command) PrintPlanAsJSON(planned *apps.Change) error {
 	p := planned.Config
-	risks := slicesx.Map(planned.Risks, func(risk plan.Risk) string { return risk.Text(c.Words, planned.Application) })
+	risks := lists.Map(planned.Risks, func(risk plan.Risk) string { return risk.Text(c.Words, planned.Application) })
 	return json.NewEncoder(c.Out).Encode(struct {
 		Nodes    map[string][]string `json:"nodes"`
 		Changes  []map[string]string `json:"changes"`

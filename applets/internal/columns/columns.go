@@ -9,7 +9,7 @@ import (
 	"strings"
 	"unicode/utf8"
 
-	"github.com/corebox-os/corebox/pkg/base/slicesx"
+	"github.com/corebox-os/corebox/pkg/base/lists"
 )
 
 // A Column has a heading and an alignment.
@@ -26,7 +26,7 @@ type Options struct {
 
 // Print writes rows that have a cell for each of the columns. Without rows it writes nothing.
 func (o Options) Print(w io.Writer, columns []Column, rows [][]string) error {
-	headings := slicesx.Map(columns, func(c Column) string { return c.Name })
+	headings := lists.Map(columns, func(c Column) string { return c.Name })
 	if !o.NoHeadings && len(rows) > 0 {
 		rows = append([][]string{headings}, rows...)
 	}

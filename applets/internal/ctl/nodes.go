@@ -12,7 +12,7 @@ import (
 
 	"github.com/corebox-os/corebox/pkg/app/client/nodeapi"
 	"github.com/corebox-os/corebox/pkg/base/cli"
-	"github.com/corebox-os/corebox/pkg/base/slicesx"
+	"github.com/corebox-os/corebox/pkg/base/lists"
 	"github.com/corebox-os/corebox/pkg/cluster/keyspace"
 	"github.com/corebox-os/corebox/pkg/cluster/registry"
 	"github.com/corebox-os/corebox/pkg/control/rollout"
@@ -57,7 +57,7 @@ func ChooseNodes(entries []registry.Entry, selector rollout.Selector, names []st
 }
 
 func nodesOf(entries []registry.Entry) []registry.Node {
-	return slicesx.Map(entries, func(e registry.Entry) registry.Node { return e.Node })
+	return lists.Map(entries, func(e registry.Entry) registry.Node { return e.Node })
 }
 
 func chooseEntries(entries []registry.Entry, selector rollout.Selector, names []string) ([]registry.Entry, error) {

@@ -12,7 +12,7 @@ import (
 	ucli "github.com/urfave/cli/v2"
 
 	"github.com/corebox-os/corebox/pkg/base/cli"
-	"github.com/corebox-os/corebox/pkg/base/slicesx"
+	"github.com/corebox-os/corebox/pkg/base/lists"
 )
 
 // WantOperands checks their number.
@@ -134,5 +134,5 @@ func RefuseOperands(commands []*ucli.Command) {
 
 // AppletNames returns the names against which configs are checked.
 func AppletNames(applets cli.Table) (names []string) {
-	return slicesx.Map(applets, func(a cli.Applet) string { return a.Name })
+	return lists.Map(applets, func(a cli.Applet) string { return a.Name })
 }

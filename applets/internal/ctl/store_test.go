@@ -6,8 +6,6 @@ import (
 	"testing"
 
 	"github.com/stretchr/testify/require"
-	"google.golang.org/grpc/codes"
-	grpcstatus "google.golang.org/grpc/status"
 
 	"github.com/corebox-os/corebox/pkg/kv/policy"
 )
@@ -21,6 +19,4 @@ func TestOnlyARevocationKeepsTheTextOfTheStore(t *testing.T) {
 	const revoked = "permission denied: the certificate of ann was revoked"
 	require.EqualError(t, ExplainStore(nil, refuse("ann", "1")), revoked)
 	require.ErrorContains(t, ExplainStore(nil, refuse("it was revoked", "2")), "this needs the role operator")
-	ofPreviousRelease := grpcstatus.Error(codes.PermissionDenied, revoked)
-	require.EqualError(t, ExplainStore(nil, ofPreviousRelease), revoked)
 }

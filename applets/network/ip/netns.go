@@ -8,8 +8,8 @@ import (
 	"github.com/vishvananda/netlink"
 
 	"github.com/corebox-os/corebox/pkg/base/cli"
+	"github.com/corebox-os/corebox/pkg/base/lists"
 	"github.com/corebox-os/corebox/pkg/base/netx"
-	"github.com/corebox-os/corebox/pkg/base/slicesx"
 )
 
 func (t *tool) netns(w *words) error {
@@ -96,7 +96,7 @@ func namespaceID(name string) int {
 
 func namespaceWithID(id int) string {
 	names, _ := netx.Namespaces()
-	return slicesx.First(names, func(name string) bool { return id >= 0 && namespaceID(name) == id })
+	return lists.First(names, func(name string) bool { return id >= 0 && namespaceID(name) == id })
 }
 
 // namespaceFD leaves the file open: the request that names it is the last thing ip does.

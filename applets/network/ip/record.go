@@ -5,7 +5,7 @@ import (
 	"fmt"
 	"strings"
 
-	"github.com/corebox-os/corebox/pkg/base/slicesx"
+	"github.com/corebox-os/corebox/pkg/base/lists"
 )
 
 // A record is what ip says about one thing, as text and as JSON at once, so that the two
@@ -40,7 +40,7 @@ func (r *record) printf(format string, args ...any) { fmt.Fprintf(&r.text, forma
 // flush prints all records.
 func (t *tool) flush() error {
 	if t.json {
-		all := slicesx.Map(t.records, func(r *record) object { return r.object })
+		all := lists.Map(t.records, func(r *record) object { return r.object })
 		p := printer{pretty: t.pretty}
 		p.value(all)
 		fmt.Fprintln(t.call.Out, p.String())

@@ -8,8 +8,8 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/corebox-os/corebox/pkg/base/cli"
+	"github.com/corebox-os/corebox/pkg/base/lists"
 	"github.com/corebox-os/corebox/pkg/base/netx"
-	"github.com/corebox-os/corebox/pkg/base/slicesx"
 )
 
 func (t *tool) route(w *words) error {
@@ -121,7 +121,7 @@ func (t *tool) readRoutes(f routeFilter) ([]route, error) {
 	if err != nil {
 		return nil, cli.Cannot("read", "the routes", err)
 	}
-	return slicesx.Filter(slicesx.Map(messages, newRoute), f.matches), nil
+	return lists.Filter(lists.Map(messages, newRoute), f.matches), nil
 }
 
 func (t *tool) routeShow(w *words) error {

@@ -9,8 +9,8 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/corebox-os/corebox/pkg/base/cli"
+	"github.com/corebox-os/corebox/pkg/base/lists"
 	"github.com/corebox-os/corebox/pkg/base/netx"
-	"github.com/corebox-os/corebox/pkg/base/slicesx"
 )
 
 // words are the arguments that are not read yet.
@@ -108,7 +108,7 @@ func (t *tool) run(w *words, object string, commands []command) error {
 			return c.run(t, w)
 		}
 	}
-	names := slicesx.Map(commands, func(c command) string { return c.name })
+	names := lists.Map(commands, func(c command) string { return c.name })
 	return cli.Usagef("unknown command %q for ip %s: use %s", word, object, strings.Join(names, ", "))
 }
 

@@ -10,8 +10,8 @@ import (
 	"strings"
 
 	"github.com/corebox-os/corebox/pkg/base/cli"
+	"github.com/corebox-os/corebox/pkg/base/lists"
 	"github.com/corebox-os/corebox/pkg/base/netx"
-	"github.com/corebox-os/corebox/pkg/base/slicesx"
 )
 
 // A column of ss: what parts it from the one before, and on which side its text stands.
@@ -34,7 +34,7 @@ func (q *query) print(sockets []netx.Socket) error {
 	// A column in which everything would be the same is left out.
 	oneKind := !q.unix && q.tcp != q.udp
 	oneState := bits.OnesCount32(q.wantedStates()) == 1
-	rows := slicesx.Map(sockets, q.row)
+	rows := lists.Map(sockets, q.row)
 	first := true
 	for i := range columns {
 		c := &columns[i]
@@ -53,7 +53,7 @@ func (q *query) print(sockets []netx.Socket) error {
 		}
 	}
 	if !q.noHeading {
-		headings := slicesx.Map(columns, func(c column) string { return c.heading })
+		headings := lists.Map(columns, func(c column) string { return c.heading })
 		q.line(columns, headings)
 	}
 	for _, row := range rows {
@@ -97,7 +97,7 @@ func (q *query) row(s netx.Socket) []string {
 }
 
 func (q *query) process(s netx.Socket) string {
-	users := slicesx.Map(q.holders[s.Inode], func(h netx.Holder) string { return fmt.Sprintf("(%q,pid=%d,fd=%d)", h.Name, h.PID, h.FD) })
+	users := lists.Map(q.holders[s.Inode], func(h netx.Holder) string { return fmt.Sprintf("(%q,pid=%d,fd=%d)", h.Name, h.PID, h.FD) })
 	if len(users) == 0 {
 		return ""
 	}

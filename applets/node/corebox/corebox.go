@@ -9,7 +9,7 @@ import (
 	"strings"
 
 	"github.com/corebox-os/corebox/pkg/base/cli"
-	"github.com/corebox-os/corebox/pkg/base/slicesx"
+	"github.com/corebox-os/corebox/pkg/base/lists"
 )
 
 // Main lists the applets of table or installs a symlink for each.
@@ -50,7 +50,7 @@ func Main(c *cli.Call, table cli.Table) error {
 // printJSON does without encoding/json, which the initramfs does not link. The texts are printable
 // ASCII, which Go quotes as JSON does.
 func printJSON(c *cli.Call, table cli.Table) error {
-	objects := slicesx.Map(table, func(a cli.Applet) string {
+	objects := lists.Map(table, func(a cli.Applet) string {
 		return fmt.Sprintf(`{"name":%q,"group":%q,"summary":%q}`, a.Name, a.Group, a.Summary)
 	})
 	_, err := fmt.Fprintf(c.Out, "[%s]\n", strings.Join(objects, ","))
@@ -60,7 +60,7 @@ func printJSON(c *cli.Call, table cli.Table) error {
 func printTable(c *cli.Call, table cli.Table) error {
 	var groups []string
 	for _, a := range table {
-		groups = slicesx.AppendNew(groups, a.Group)
+		groups = lists.AppendNew(groups, a.Group)
 	}
 	slices.Sort(groups)
 	for _, group := range groups {

@@ -4,7 +4,7 @@ import (
 	"fmt"
 
 	"github.com/corebox-os/corebox/pkg/base/cli"
-	"github.com/corebox-os/corebox/pkg/base/slicesx"
+	"github.com/corebox-os/corebox/pkg/base/lists"
 	"github.com/corebox-os/corebox/pkg/node/installer"
 	"github.com/corebox-os/corebox/pkg/node/provision"
 )
@@ -51,7 +51,7 @@ func (s *seed) read(c *cli.Call, applets cli.Table) error {
 	if err != nil {
 		return cli.Cannot("read", s.file, err)
 	}
-	names := slicesx.Map(applets, func(a cli.Applet) string { return a.Name })
+	names := lists.Map(applets, func(a cli.Applet) string { return a.Name })
 	s.config, err = d.Bundle(names, c.Err)
 	return err
 }

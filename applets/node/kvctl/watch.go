@@ -15,7 +15,7 @@ import (
 	clientv3 "go.etcd.io/etcd/client/v3"
 
 	"github.com/corebox-os/corebox/applets/node/kvctl/internal/line"
-	"github.com/corebox-os/corebox/pkg/base/slicesx"
+	"github.com/corebox-os/corebox/pkg/base/lists"
 	"github.com/corebox-os/corebox/pkg/kv/exitcode"
 )
 
@@ -160,7 +160,7 @@ func (w *watcher) begin(ctx context.Context, flags *ucli.Context, args []string)
 }
 
 func variable(name string) string {
-	return cmp.Or(slicesx.Map(env(name), os.Getenv)...)
+	return cmp.Or(lists.Map(env(name), os.Getenv)...)
 }
 
 // follow prints what changes, and runs the program for each event, until the server ends

@@ -12,7 +12,7 @@ import (
 
 	"github.com/corebox-os/corebox/pkg/base/cli"
 	"github.com/corebox-os/corebox/pkg/base/cli/verb"
-	"github.com/corebox-os/corebox/pkg/base/slicesx"
+	"github.com/corebox-os/corebox/pkg/base/lists"
 	"github.com/corebox-os/corebox/pkg/node/liveimage"
 	"github.com/corebox-os/corebox/pkg/node/provision"
 )
@@ -118,7 +118,7 @@ func (v verbs) readConfig(name, filesDir string, installs bool) ([]byte, error) 
 	if err != nil {
 		return nil, cli.Cannot("read", name, err)
 	}
-	names := slicesx.Map(v.applets, func(a cli.Applet) string { return a.Name })
+	names := lists.Map(v.applets, func(a cli.Applet) string { return a.Name })
 	bundle, err := d.Bundle(names, v.Err)
 	if err != nil {
 		return nil, err

@@ -16,8 +16,8 @@ import (
 
 	"github.com/corebox-os/corebox/applets/internal/ctl"
 	"github.com/corebox-os/corebox/pkg/base/cli"
+	"github.com/corebox-os/corebox/pkg/base/lists"
 	"github.com/corebox-os/corebox/pkg/base/series"
-	"github.com/corebox-os/corebox/pkg/base/slicesx"
 	"github.com/corebox-os/corebox/pkg/cluster/local"
 	"github.com/corebox-os/corebox/pkg/node/provision"
 )
@@ -135,7 +135,7 @@ func showFirewall(c *cli.Call, ctx *ucli.Context, host provision.Firewall) error
 func ruleNote(r provision.FirewallRule, clusterPorts []uint16, tunnelPort uint16) string {
 	var notes []string
 	if strings.HasPrefix(r.Rule, "allow cluster") {
-		ports := slicesx.Map(clusterPorts, func(port uint16) string { return strconv.Itoa(int(port)) })
+		ports := lists.Map(clusterPorts, func(port uint16) string { return strconv.Itoa(int(port)) })
 		notes = append(notes, "ports: "+shortList(ports))
 		if r.Origin == "" && tunnelPort != 0 {
 			notes = append(notes, fmt.Sprintf("for the nodes' tunnel: udp %d", tunnelPort))

@@ -22,7 +22,7 @@ import (
 	"github.com/corebox-os/corebox/pkg/app/client/remoterestic"
 	"github.com/corebox-os/corebox/pkg/app/client/succession"
 	"github.com/corebox-os/corebox/pkg/base/cli"
-	"github.com/corebox-os/corebox/pkg/base/slicesx"
+	"github.com/corebox-os/corebox/pkg/base/lists"
 	"github.com/corebox-os/corebox/pkg/cluster/contexts"
 	"github.com/corebox-os/corebox/pkg/cluster/local"
 	"github.com/corebox-os/corebox/pkg/cluster/pki"
@@ -197,7 +197,7 @@ func preferredContext(store contexts.Store, cas, node string) string {
 }
 
 func fingerprints(cas string) (all []string) {
-	return slicesx.Map(pki.Certificates(cas), pki.Fingerprint)
+	return lists.Map(pki.Certificates(cas), pki.Fingerprint)
 }
 
 // examine reads the destination from the server, and shows what would come back. ownContext is that of readServer.

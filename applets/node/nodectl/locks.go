@@ -11,7 +11,7 @@ import (
 
 	"github.com/corebox-os/corebox/applets/internal/ctl"
 	"github.com/corebox-os/corebox/pkg/base/cli"
-	"github.com/corebox-os/corebox/pkg/base/slicesx"
+	"github.com/corebox-os/corebox/pkg/base/lists"
 	"github.com/corebox-os/corebox/pkg/cluster/discovery"
 )
 
@@ -36,7 +36,7 @@ func listLocks(c *cli.Call, ctx *ucli.Context) error {
 		rows := [][]string{{"LOCK", "NODE", "STATE", "ADDRESS"}}
 		for _, n := range candidates {
 			state := strings.TrimSuffix(n.State+", "+n.Unfit, ", ")
-			addresses := slicesx.Map(n.Addresses, netip.Addr.String)
+			addresses := lists.Map(n.Addresses, netip.Addr.String)
 			rows = append(rows, []string{ctl.OneLine(n.Lock), ctl.OneLine(n.Node), ctl.OneLine(state), strings.Join(addresses, ",")})
 		}
 		return ctl.PrintRows(c.Out, ctx, candidates, rows)

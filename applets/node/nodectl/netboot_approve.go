@@ -14,7 +14,7 @@ import (
 
 	"github.com/corebox-os/corebox/applets/internal/ctl"
 	"github.com/corebox-os/corebox/pkg/base/cli"
-	"github.com/corebox-os/corebox/pkg/base/slicesx"
+	"github.com/corebox-os/corebox/pkg/base/lists"
 	"github.com/corebox-os/corebox/pkg/base/span"
 	"github.com/corebox-os/corebox/pkg/cluster/authority"
 	"github.com/corebox-os/corebox/pkg/cluster/netboot"
@@ -48,7 +48,7 @@ func hostOperands(ctx *ucli.Context) (ids []netboot.ID, err error) {
 		if err != nil {
 			return nil, cli.Usagef("%w", err)
 		}
-		ids = slicesx.AppendNew(ids, id)
+		ids = lists.AppendNew(ids, id)
 	}
 	return ids, nil
 }

@@ -18,7 +18,7 @@ import (
 	"github.com/corebox-os/corebox/pkg/app/client/overview"
 	"github.com/corebox-os/corebox/pkg/base/cli"
 	"github.com/corebox-os/corebox/pkg/base/clock"
-	"github.com/corebox-os/corebox/pkg/base/slicesx"
+	"github.com/corebox-os/corebox/pkg/base/lists"
 	"github.com/corebox-os/corebox/pkg/cluster/local"
 	"github.com/corebox-os/corebox/pkg/cluster/registry"
 	"github.com/corebox-os/corebox/pkg/control/rollout"
@@ -86,7 +86,7 @@ func (r reboot) readCluster(ctx context.Context) (overview.Cluster, error) {
 // plan returns the nodes to reboot in their order, and those of a selector that are down. It refuses what would stop halfway.
 // own is the node that the command runs on. That comes last, and the store's leader before it, so there is only one election.
 func (r reboot) plan(cluster overview.Cluster, selector rollout.Selector, named []string, own string) (names, down []string, err error) {
-	entries := slicesx.Map(cluster.Nodes, func(n overview.Node) registry.Entry { return n.Entry })
+	entries := lists.Map(cluster.Nodes, func(n overview.Node) registry.Entry { return n.Entry })
 	chosen, err := ctl.ChooseNodes(entries, selector, named)
 	if err != nil {
 		return nil, nil, err

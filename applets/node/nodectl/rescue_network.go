@@ -20,7 +20,7 @@ import (
 	"github.com/corebox-os/corebox/pkg/base/atomicfile"
 	"github.com/corebox-os/corebox/pkg/base/cli"
 	"github.com/corebox-os/corebox/pkg/base/clock"
-	"github.com/corebox-os/corebox/pkg/base/slicesx"
+	"github.com/corebox-os/corebox/pkg/base/lists"
 	"github.com/corebox-os/corebox/pkg/boot"
 	"github.com/corebox-os/corebox/pkg/node/provision"
 )
@@ -165,7 +165,7 @@ func networkValues(dir, key string) (values []string) {
 }
 
 func dnsServersIn(dir string) (servers []string) {
-	servers = slicesx.AppendNew(servers, networkValues(dir, "DNS")...)
+	servers = lists.AppendNew(servers, networkValues(dir, "DNS")...)
 	return servers
 }
 

@@ -16,7 +16,7 @@ import (
 
 	"github.com/corebox-os/corebox/applets/internal/ctl"
 	"github.com/corebox-os/corebox/pkg/base/cli"
-	"github.com/corebox-os/corebox/pkg/base/slicesx"
+	"github.com/corebox-os/corebox/pkg/base/lists"
 	"github.com/corebox-os/corebox/pkg/cluster/discovery"
 	"github.com/corebox-os/corebox/pkg/cluster/local"
 	"github.com/corebox-os/corebox/pkg/model/service"
@@ -84,7 +84,7 @@ func listServices(c *cli.Call, ctx *ucli.Context) error {
 func printServices(out *bufio.Writer, ctx *ucli.Context, instances []service.Instance) error {
 	rows := [][]string{{"SERVICE", "NODE", "ADDRESS", "PORT", "ID"}}
 	for _, i := range instances {
-		addresses := slicesx.Map(i.Addresses, netip.Addr.String)
+		addresses := lists.Map(i.Addresses, netip.Addr.String)
 		rows = append(rows, []string{i.Service, i.Node, strings.Join(addresses, ","), fmt.Sprintf("%d/%s", i.Port, i.Protocol), i.ID})
 	}
 	return cmp.Or(ctl.PrintRows(out, ctx, instances, rows, "ID"), out.Flush())

@@ -14,7 +14,7 @@ import (
 	"github.com/corebox-os/corebox/applets/internal/ctl"
 	"github.com/corebox-os/corebox/pkg/app/store/records"
 	"github.com/corebox-os/corebox/pkg/base/cli"
-	"github.com/corebox-os/corebox/pkg/base/slicesx"
+	"github.com/corebox-os/corebox/pkg/base/lists"
 	"github.com/corebox-os/corebox/pkg/cluster/authority"
 	"github.com/corebox-os/corebox/pkg/cluster/contexts"
 	"github.com/corebox-os/corebox/pkg/cluster/local"
@@ -188,7 +188,7 @@ func (c clusterVerbs) issue(call context.Context, ctx *ucli.Context, a authority
 // selectedReplica returns the name of a replica that a group's selector matches, or "". The constraints of its
 // services do not count, because a deployer can change them.
 func selectedReplica(r rollout.Revision, nodes []registry.Entry) string {
-	return slicesx.First(nodes, func(n registry.Entry) bool { return n.Replica && r.Selects(n.Node) }).Name
+	return lists.First(nodes, func(n registry.Entry) bool { return n.Replica && r.Selects(n.Node) }).Name
 }
 
 func (c clusterVerbs) rotate(ctx *ucli.Context) error {

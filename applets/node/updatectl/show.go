@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"github.com/corebox-os/corebox/applets/internal/columns"
-	"github.com/corebox-os/corebox/pkg/base/slicesx"
+	"github.com/corebox-os/corebox/pkg/base/lists"
 	"github.com/corebox-os/corebox/pkg/update/agent"
 	"github.com/corebox-os/corebox/pkg/update/control"
 )
@@ -130,7 +130,7 @@ func (s *session) history() error {
 	if err != nil {
 		return err
 	}
-	rows := slicesx.Map(events, func(e control.Event) []string {
+	rows := lists.Map(events, func(e control.Event) []string {
 		return []string{e.Time.Local().Format(stamp), e.Version, string(e.Kind), e.Detail}
 	})
 	if len(rows) > 0 {

@@ -9,7 +9,7 @@ import (
 	ucli "github.com/urfave/cli/v2"
 
 	"github.com/corebox-os/corebox/pkg/base/cli"
-	"github.com/corebox-os/corebox/pkg/base/slicesx"
+	"github.com/corebox-os/corebox/pkg/base/lists"
 	"github.com/corebox-os/corebox/pkg/node/provision"
 	"github.com/corebox-os/corebox/pkg/vm"
 )
@@ -82,7 +82,7 @@ func (v verbs) config(flags *ucli.Context) ([]byte, error) {
 	if err != nil {
 		return nil, cli.Cannot("read", flags.String("config"), err)
 	}
-	names := slicesx.Map(v.applets, func(applet cli.Applet) string { return applet.Name })
+	names := lists.Map(v.applets, func(applet cli.Applet) string { return applet.Name })
 	return document.Bundle(names, v.Err)
 }
 

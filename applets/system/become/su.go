@@ -12,7 +12,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/corebox-os/corebox/pkg/base/cli"
-	"github.com/corebox-os/corebox/pkg/base/slicesx"
+	"github.com/corebox-os/corebox/pkg/base/lists"
 	"github.com/corebox-os/corebox/pkg/login/session"
 )
 
@@ -73,7 +73,7 @@ func assume(person session.Person, isLogin bool) error {
 	if isLogin {
 		return person.Assume()
 	}
-	groups := slicesx.Map(person.Groups, func(gid uint32) int { return int(gid) })
+	groups := lists.Map(person.Groups, func(gid uint32) int { return int(gid) })
 	if err := syscall.Setgroups(groups); err != nil {
 		return err
 	}

@@ -6,7 +6,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/corebox-os/corebox/pkg/base/slicesx"
+	"github.com/corebox-os/corebox/pkg/base/lists"
 )
 
 // lookupHost returns the lines for a name or an address, from /etc/hosts or else from DNS.
@@ -62,5 +62,5 @@ func resolve(key string, isAddress bool) (entries []entry) {
 		return nil
 	}
 	addresses, _ := net.LookupHost(key)
-	return slicesx.Map(addresses, func(address string) entry { return hostEntry(address, key) })
+	return lists.Map(addresses, func(address string) entry { return hostEntry(address, key) })
 }

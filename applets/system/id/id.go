@@ -10,8 +10,8 @@ import (
 
 	"github.com/corebox-os/corebox/pkg/base/account"
 	"github.com/corebox-os/corebox/pkg/base/cli"
+	"github.com/corebox-os/corebox/pkg/base/lists"
 	"github.com/corebox-os/corebox/pkg/base/owner"
-	"github.com/corebox-os/corebox/pkg/base/slicesx"
 )
 
 // A person is who a process or a login acts as.
@@ -34,7 +34,7 @@ func Main(c *cli.Call) error {
 	if err != nil {
 		return err
 	}
-	chosen := slicesx.Count([]bool{onlyUser, onlyGroup, allGroups}, func(option bool) bool { return option })
+	chosen := lists.Count([]bool{onlyUser, onlyGroup, allGroups}, func(option bool) bool { return option })
 	switch {
 	case chosen > 1:
 		return cli.ExitWith(cli.ExitFailure, errors.New("use only one of -u, -g and -G"))
@@ -88,7 +88,7 @@ func (p person) all(names *owner.Names) string {
 	if p.egid != p.gid {
 		text += " egid=" + with(p.egid, names.Group(p.egid))
 	}
-	groups := slicesx.Map(p.groups, func(gid uint32) string { return with(gid, names.Group(gid)) })
+	groups := lists.Map(p.groups, func(gid uint32) string { return with(gid, names.Group(gid)) })
 	return text + " groups=" + strings.Join(groups, ",")
 }
 
@@ -117,7 +117,7 @@ func self() (person, error) {
 	p.groups = []uint32{p.egid}
 	others, err := os.Getgroups()
 	for _, gid := range others {
-		p.groups = slicesx.AppendNew(p.groups, uint32(gid))
+		p.groups = lists.AppendNew(p.groups, uint32(gid))
 	}
 	return p, err
 }
@@ -160,6 +160,6 @@ func Groups(c *cli.Call) error {
 		if name != "" {
 			fmt.Fprint(c.Out, name, " : ")
 		}
-		fmt.Fprintln(c.Out, strings.Join(slicesx.Map(p.groups, names.Group), " "))
+		fmt.Fprintln(c.Out, strings.Join(lists.Map(p.groups, names.Group), " "))
 	})
 }

@@ -12,7 +12,7 @@ import (
 
 	"github.com/corebox-os/corebox/pkg/base/account"
 	"github.com/corebox-os/corebox/pkg/base/cli"
-	"github.com/corebox-os/corebox/pkg/base/slicesx"
+	"github.com/corebox-os/corebox/pkg/base/lists"
 	"github.com/corebox-os/corebox/pkg/node/plan"
 	"github.com/corebox-os/corebox/pkg/node/provision"
 )
@@ -130,7 +130,7 @@ func (a accounts) secret(name string) []string {
 
 // primaryUsers returns the users whose primary group has an ID.
 func (a accounts) primaryUsers(gid string) (users [][]string) {
-	return slicesx.Filter(a.Passwd, func(entry []string) bool { return len(entry) >= passwdFields && entry[fieldGID] == gid })
+	return lists.Filter(a.Passwd, func(entry []string) bool { return len(entry) >= passwdFields && entry[fieldGID] == gid })
 }
 
 // editMembers replaces the members of each group by what change returns for them.

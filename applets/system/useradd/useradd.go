@@ -8,7 +8,7 @@ import (
 	"github.com/coreos/ignition/v2/config/v3_5/types"
 
 	"github.com/corebox-os/corebox/pkg/base/cli"
-	"github.com/corebox-os/corebox/pkg/base/slicesx"
+	"github.com/corebox-os/corebox/pkg/base/lists"
 	"github.com/corebox-os/corebox/pkg/node/provision"
 )
 
@@ -50,7 +50,7 @@ func Main(c *cli.Call) error {
 		return cli.Usagef("expected one user name")
 	}
 	user.Name = operands[0]
-	user.Groups = slicesx.Map(groups, func(group string) types.Group { return types.Group(group) })
+	user.Groups = lists.Map(groups, func(group string) types.Group { return types.Group(group) })
 	t := &tool{root: root, name: user.Name}
 	if err := later.applySecret(make([]string, shadowFields)); err != nil {
 		return t.fail("add", err)

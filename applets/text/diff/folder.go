@@ -8,7 +8,7 @@ import (
 	"strings"
 
 	"github.com/corebox-os/corebox/pkg/base/cli"
-	"github.com/corebox-os/corebox/pkg/base/slicesx"
+	"github.com/corebox-os/corebox/pkg/base/lists"
 )
 
 // operands compares what was named: two files, two folders, or a file with the one of
@@ -72,5 +72,5 @@ func (r *run) names(dir string) []string {
 	if err != nil {
 		r.fail(cli.Cannot("open", dir, err))
 	}
-	return slicesx.Map(entries, os.DirEntry.Name)
+	return lists.Map(entries, os.DirEntry.Name)
 }

@@ -13,7 +13,7 @@ import (
 
 	"github.com/compose-spec/compose-go/v2/types"
 
-	"github.com/corebox-os/corebox/pkg/base/slicesx"
+	"github.com/corebox-os/corebox/pkg/base/lists"
 	"github.com/corebox-os/corebox/pkg/model/project"
 )
 
@@ -125,7 +125,7 @@ func (d *draft) takeVolumes(mounts, written []types.ServiceVolumeConfig) error {
 
 // dataOfImage returns the anonymous volumes that a service gets only because its image declares them.
 func dataOfImage(c types.ServiceConfig, declared []string) (data []string) {
-	mounted := slicesx.Map(c.Volumes, func(m types.ServiceVolumeConfig) string { return path.Clean(m.Target) })
+	mounted := lists.Map(c.Volumes, func(m types.ServiceVolumeConfig) string { return path.Clean(m.Target) })
 	for _, tmpfs := range c.Tmpfs {
 		target, _, _ := strings.Cut(tmpfs, ":")
 		mounted = append(mounted, path.Clean(target))
@@ -139,7 +139,7 @@ func dataOfImage(c types.ServiceConfig, declared []string) (data []string) {
 }
 
 func (d *draft) keepsData(where string) {
-	d.Data = slicesx.AppendNew(d.Data, where)
+	d.Data = lists.AppendNew(d.Data, where)
 }
 
 func (d *draft) takeVolume(key string) error {
@@ -213,7 +213,7 @@ func (r *reader) shareData(services []project.Service) {
 			if at < 0 || mode == "ro" || services[at].PerNode {
 				continue
 			}
-			services[i].Data = slicesx.AppendNew(services[i].Data, services[at].Data...)
+			services[i].Data = lists.AppendNew(services[i].Data, services[at].Data...)
 		}
 	}
 }

@@ -18,7 +18,7 @@ import (
 	"go.yaml.in/yaml/v3"
 
 	"github.com/corebox-os/corebox/pkg/base/cli"
-	"github.com/corebox-os/corebox/pkg/base/slicesx"
+	"github.com/corebox-os/corebox/pkg/base/lists"
 )
 
 // This file reads a project's YAML BEFORE Compose does, which has no limits, and forgets how and where a value was written.
@@ -80,7 +80,7 @@ type reference struct {
 }
 
 func (all *sources) entries() (entries []entry) {
-	return slicesx.FlatMap(all.files, func(s *source) []entry { return s.entries })
+	return lists.FlatMap(all.files, func(s *source) []entry { return s.entries })
 }
 
 func (all *sources) parse(name string, as role) (*source, error) {

@@ -20,7 +20,7 @@ import (
 	"github.com/docker/cli/pkg/kvfile"
 
 	"github.com/corebox-os/corebox/pkg/base/cli"
-	"github.com/corebox-os/corebox/pkg/base/slicesx"
+	"github.com/corebox-os/corebox/pkg/base/lists"
 	"github.com/corebox-os/corebox/pkg/node/config/document"
 )
 
@@ -169,7 +169,7 @@ func (r *reader) parseVariables(text []byte, file types.EnvFile, into types.Mapp
 }
 
 func required(names []string) (files []types.EnvFile) {
-	return slicesx.Map(names, func(name string) types.EnvFile { return types.EnvFile{Path: name, Required: true} })
+	return lists.Map(names, func(name string) types.EnvFile { return types.EnvFile{Path: name, Required: true} })
 }
 
 // checkLines finds what the parser would silently read as something else than was typed.

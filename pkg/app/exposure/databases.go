@@ -6,7 +6,7 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/corebox-os/corebox/pkg/base/slicesx"
+	"github.com/corebox-os/corebox/pkg/base/lists"
 	"github.com/corebox-os/corebox/pkg/model/project"
 )
 
@@ -134,7 +134,7 @@ func wellKnownPorts(s project.Service, ports []project.Port) (found []uint16) {
 	for _, p := range ports {
 		isTarget[p.Target] = isTarget[p.Target] || p.Protocol == "tcp"
 	}
-	known := slicesx.FlatMap(servers(), func(each server) []uint16 { return numbersIn(each.ports) })
+	known := lists.FlatMap(servers(), func(each server) []uint16 { return numbersIn(each.ports) })
 	if hasWord("ocis ocis-rolling opencloud opencloud-rolling", s.ImageName()) { // its web server has the port of Elasticsearch
 		known = slices.DeleteFunc(known, func(port uint16) bool { return port == 9200 })
 	}

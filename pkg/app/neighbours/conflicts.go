@@ -8,7 +8,7 @@ import (
 
 	"github.com/dustin/go-humanize/english"
 
-	"github.com/corebox-os/corebox/pkg/base/slicesx"
+	"github.com/corebox-os/corebox/pkg/base/lists"
 	"github.com/corebox-os/corebox/pkg/model/project"
 )
 
@@ -32,7 +32,7 @@ func (c Conflict) LosesData() bool {
 
 // Text returns the conflict as a sentence.
 func (c Conflict) Text() string {
-	servers := slicesx.Map(c.Servers, project.Member.String)
+	servers := lists.Map(c.Servers, project.Member.String)
 	slices.Sort(servers)
 	text := fmt.Sprintf("for %s, the name %s leads to %s on the network %s", c.Client, c.Name, english.WordSeries(servers, "and"), c.Network)
 	switch {

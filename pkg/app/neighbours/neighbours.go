@@ -8,7 +8,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/corebox-os/corebox/pkg/base/slicesx"
+	"github.com/corebox-os/corebox/pkg/base/lists"
 	"github.com/corebox-os/corebox/pkg/model/project"
 )
 
@@ -35,7 +35,7 @@ func (n Node) answers(client project.Member, name string) (all []answer) {
 			if hasSuffix != isQualified {
 				continue
 			}
-			servers := slicesx.Filter(n, func(m project.Member) bool { return !m.IsAbsent && !m.IsBrief && hasName(m, e.Network, short) })
+			servers := lists.Filter(n, func(m project.Member) bool { return !m.IsAbsent && !m.IsBrief && hasName(m, e.Network, short) })
 			if len(servers) > 0 {
 				all = append(all, answer{e.Network, servers})
 			}
@@ -80,7 +80,7 @@ func (n Node) reach(network string) (rank int) {
 // peersOf returns the other members that share a network with a client, whether they run or not.
 func (n Node) peersOf(client project.Member) Node {
 	endpoints := n.endpointsOf(client)
-	return slicesx.Filter(n, func(m project.Member) bool { return !isSame(m, client) && sharedNetwork(m, endpoints) != "" })
+	return lists.Filter(n, func(m project.Member) bool { return !isSame(m, client) && sharedNetwork(m, endpoints) != "" })
 }
 
 // expectsOwn reports whether a name means a service of the client's own application.
@@ -105,7 +105,7 @@ func sharedNetwork(m project.Member, endpoints []project.Endpoint) string {
 }
 
 func endpointOn(m project.Member, network string) (project.Endpoint, bool) {
-	return slicesx.Find(m.Endpoints, func(e project.Endpoint) bool { return e.Network == network })
+	return lists.Find(m.Endpoints, func(e project.Endpoint) bool { return e.Network == network })
 }
 
 func hasName(m project.Member, network, name string) bool {
@@ -134,14 +134,14 @@ func (n Node) takesWrites(server project.Member) bool {
 // Answer returns the members on the networks of a query, and the members that those can reach. It leaves out each used
 // name that nobody answers to, because that may be part of a password.
 func (n Node) Answer(q project.MemberQuery) Node {
-	asked := slicesx.Map(q.Networks, func(network string) project.Endpoint { return project.Endpoint{Network: network} })
+	asked := lists.Map(q.Networks, func(network string) project.Endpoint { return project.Endpoint{Network: network} })
 	var reached []project.Endpoint
 	for _, m := range n {
 		if sharedNetwork(m, asked) != "" {
 			reached = append(reached, m.Endpoints...)
 		}
 	}
-	members := slicesx.Filter(n, func(m project.Member) bool {
+	members := lists.Filter(n, func(m project.Member) bool {
 		return sharedNetwork(project.Member{Endpoints: n.endpointsOf(m)}, reached) != ""
 	})
 	known := slices.Clone(q.Names)

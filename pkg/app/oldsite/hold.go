@@ -10,7 +10,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/corebox-os/corebox/pkg/base/slicesx"
+	"github.com/corebox-os/corebox/pkg/base/lists"
 	"github.com/corebox-os/corebox/pkg/model/project"
 )
 
@@ -74,7 +74,7 @@ func (s *Site) NewHold(ctx context.Context, services []project.Service, copies [
 }
 
 func (h *Hold) ids() (ids []string) {
-	return slicesx.Map(h.stopped, func(c Container) string { return c.ID })
+	return lists.Map(h.stopped, func(c Container) string { return c.ID })
 }
 
 // Stop returns when no container of the project runs. Whatever it returns, Keep or Release has to follow.

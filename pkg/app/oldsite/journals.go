@@ -11,7 +11,7 @@ import (
 	"strings"
 
 	"github.com/corebox-os/corebox/pkg/app/backup/transfer"
-	"github.com/corebox-os/corebox/pkg/base/slicesx"
+	"github.com/corebox-os/corebox/pkg/base/lists"
 )
 
 // A SQLite database that is mounted as a single file has its journals in the container, also after a stop that did not
@@ -51,7 +51,7 @@ func (s *Site) lastWriters(file Mount) []Container {
 
 // targetOf returns where the container can write to a mount's source, or "".
 func (c Container) targetOf(source Mount) string {
-	return slicesx.First(c.Mounts, func(m Mount) bool { return m.IsWritable && m.location() == source.location() }).Target
+	return lists.First(c.Mounts, func(m Mount) bool { return m.IsWritable && m.location() == source.location() }).Target
 }
 
 // journalsOf remembers in changes what each container has written.

@@ -10,7 +10,7 @@ import (
 	"strings"
 
 	"github.com/corebox-os/corebox/pkg/app/backup/transfer"
-	"github.com/corebox-os/corebox/pkg/base/slicesx"
+	"github.com/corebox-os/corebox/pkg/base/lists"
 	"github.com/corebox-os/corebox/pkg/model/project"
 )
 
@@ -85,7 +85,7 @@ func (m Match) indexOfCopyWith(mount Mount) int {
 }
 
 func find(services []project.Service, name string) (project.Service, bool) {
-	return slicesx.Find(services, func(s project.Service) bool { return s.Name == name })
+	return lists.Find(services, func(s project.Service) bool { return s.Name == name })
 }
 
 // uses begins with the mounts that are written to.

@@ -14,7 +14,7 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/corebox-os/corebox/pkg/base/slicesx"
+	"github.com/corebox-os/corebox/pkg/base/lists"
 	"github.com/corebox-os/corebox/pkg/node/helpercall"
 )
 
@@ -83,7 +83,7 @@ func (s *Site) sourceArgs(m Match) []string {
 		"--interactive", "--user=0:0", "--network=none", "--no-healthcheck", "--log-driver=none", "--security-opt=label=disable",
 		"--label=" + projectLabel + "=" + programDir, "--entrypoint=/" + programDir + "/box",
 	}
-	uses := slicesx.Map(m.Copies, func(c Copy) Use { return c.Use })
+	uses := lists.Map(m.Copies, func(c Copy) Use { return c.Use })
 	var paths []string
 	for n, c := range append(uses, m.Shipped...) {
 		target := fmt.Sprintf("/%s/data/%d", programDir, n)

@@ -31,7 +31,7 @@ func First[T any](items []T, matches func(T) bool) T {
 }
 
 // Filter returns the items that match in a new slice, or nil if none does.
-func Filter[T any](items []T, matches func(T) bool) (kept []T) {
+func Filter[S ~[]T, T any](items S, matches func(T) bool) (kept S) {
 	for _, item := range items {
 		if matches(item) {
 			kept = append(kept, item)
@@ -53,4 +53,22 @@ func Count[T any](items []T, matches func(T) bool) (count int) {
 // InKeyOrder returns the values of a map, sorted by their keys. It returns nil for an empty map.
 func InKeyOrder[Key cmp.Ordered, Value any](m map[Key]Value) []Value {
 	return Map(slices.Sorted(maps.Keys(m)), func(key Key) Value { return m[key] })
+}
+
+// FlatMap concatenates what expand makes of each element.
+func FlatMap[E, R any](all []E, expand func(E) []R) (results []R) {
+	for _, e := range all {
+		results = append(results, expand(e)...)
+	}
+	return results
+}
+
+// AppendNew appends each value that the slice does not have yet.
+func AppendNew[S ~[]E, E comparable](all S, values ...E) S {
+	for _, value := range values {
+		if !slices.Contains(all, value) {
+			all = append(all, value)
+		}
+	}
+	return all
 }

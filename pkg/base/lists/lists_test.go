@@ -2,6 +2,7 @@ package lists
 
 import (
 	"strconv"
+	"strings"
 	"testing"
 
 	"github.com/stretchr/testify/require"
@@ -10,6 +11,8 @@ import (
 func isEven(n int) bool { return n%2 == 0 }
 
 func TestResultsKeepTheOrder(t *testing.T) {
+	require.Equal(t, []string{"c", "a", "b"}, FlatMap([]string{"c a", "", "b"}, strings.Fields))
+	require.Equal(t, []int{2, 3, 1}, AppendNew([]int{2}, 3, 2, 1, 3))
 	require.Equal(t, []string{"3", "1", "2"}, Map([]int{3, 1, 2}, strconv.Itoa))
 	require.Equal(t, []int{4, 2}, Filter([]int{4, 1, 2}, isEven))
 	require.Equal(t, []int{9, 7, 8}, InKeyOrder(map[string]int{"c": 8, "a": 9, "b": 7}))

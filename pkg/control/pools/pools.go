@@ -75,7 +75,7 @@ func (c Cluster) names(shared map[string][]string) (all []permit.Pool) {
 			switch {
 			case n.Status != nil && slices.Contains(c.Services[n.Name], name):
 				members[name][n.Name] = permit.Working
-			case n.Status != nil && healthOf(n.Status) == permit.Drained:
+			case n.Status != nil && healthOf(n.Status) == permit.Drained && !slices.Contains(c.Permits[n.Name].Down, name):
 				members[name][n.Name] = permit.Drained
 			default:
 				members[name][n.Name] = permit.Broken

@@ -110,3 +110,15 @@ func TestAnInstanceCountsWhileItsNodeIsDownAndNotOnceItIsRemoved(t *testing.T) {
 	c.settle(0)
 	require.Empty(t, c.ask("d"))
 }
+
+func TestADrainDoesNotMakeABrokenInstanceTheLast(t *testing.T) {
+	c := cluster(5)
+	c.Services["d"], c.Services["e"] = []string{"web"}, []string{"web"}
+	c.settle(0)
+	for _, name := range []string{"d", "e"} {
+		c.node(name).Status.Findings, c.Services[name] = []finding.Finding{{Kind: finding.Check}}, nil
+	}
+	require.Empty(t, c.ask("d"))
+	c.node("d").Status.Drain.By = []string{"update"}
+	require.Empty(t, c.ask("d"))
+}

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/corebox-os/corebox/pkg/base/drainer"
+	"github.com/corebox-os/corebox/pkg/base/lists"
 	"github.com/corebox-os/corebox/pkg/cluster/registry"
 	"github.com/corebox-os/corebox/pkg/model/finding"
 	"github.com/corebox-os/corebox/pkg/model/permit"
@@ -28,9 +29,12 @@ func (c Cluster) IsAsking(n registry.Entry) bool {
 // Respond returns the record of a node that is asking. The permit that it has had until now does not count against it.
 func (c Cluster) Respond(n registry.Entry) permit.Record {
 	r := c.Permits[n.Name]
+	if len(n.Status.Drain.By) == 0 {
+		r.Down = lists.Filter(r.Services, func(name string) bool { return !slices.Contains(c.Services[n.Name], name) })
+	}
 	r.Request, r.BootID, r.Refusal = n.Status.Permit, n.Status.BootID, nil
 	c.Permits = maps.Clone(c.Permits)
-	c.Permits[n.Name] = permit.Record{Services: r.Services}
+	c.Permits[n.Name] = permit.Record{Services: r.Services, Down: r.Down}
 	r.Refusal = c.Facts(nil).Ask(r.Request.Disruption(n.Name))
 	return r
 }

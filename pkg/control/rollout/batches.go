@@ -63,7 +63,10 @@ func (d decider) nextBatch(group string) (next Batch, changed bool) {
 	r := d.Rollouts[group]
 	// The cure of a Compose service may be in a later batch. Package stage lets only such turns be due.
 	awaitsRecovery := len(d.ailments(group)) > 0 && (r.Batch.IsCanary || len(r.Target.Services) == 0)
-	isRunning := slices.ContainsFunc(d.Nodes, func(n Node) bool { return n.hasTurnIn(group) && slices.Contains(r.Batch.Nodes, n.Name) })
+	isRunning := slices.ContainsFunc(d.Nodes, func(n Node) bool {
+		hidesProblems := r.Batch.Closes && n.Online && n.Progress != nil && n.Progress.Turn != nil // until another group's turn has ended
+		return (n.hasTurnIn(group) || hidesProblems) && slices.Contains(r.Batch.Nodes, n.Name)
+	})
 	if !r.hasBatches() || awaitsRecovery || isRunning {
 		return r.Batch, false
 	}

@@ -43,7 +43,9 @@ func (d decider) isPermitted(group string, n Node, next project.AssignmentRef) b
 	r := d.Rollouts[group]
 	turn := r.Disruption(group, n.Name, d.sharesNode(group, n))
 	_, isMove := d.known.Handoffs[group] // whose services are down already
-	repairs := r.goesBack() || r.Target.Digest == r.Stable.Digest && r.Phase == Rolling || n.Progress.Held[group].IsDrifted
+	held := n.Progress.Held[group]
+	reverts := r.goesBack() && (held.IsOf(r.Target.Digest) || d.isAheadOfStable(group, n)) // another node only catches up
+	repairs := reverts || r.Target.Digest == r.Stable.Digest && r.Phase == Rolling || held.IsDrifted
 	turn.IsRepair = repairs || isMove || next.OnlyStops() || !d.needsSlot(group, n, next)
 	if next.OnlyStops() {
 		turn.DataNodes = nil

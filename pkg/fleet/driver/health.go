@@ -102,7 +102,7 @@ func (p *pass) permitFacts(order string, all []*member) permit.Facts {
 		c.Nodes, shared[m.Name] = append(c.Nodes, e), r.Services
 		isCounted := r.Upgrade == order && (r.Standing == upgrades.Upgrading || r.Standing == upgrades.Current)
 		if own := c.Permits[m.Name]; isCounted && own.Request.Purpose == permit.Update {
-			c.Permits[m.Name] = permit.Record{Services: own.Services}
+			c.Permits[m.Name] = permit.Record{Services: own.Services, Down: own.Down}
 		}
 		if !isCounted && m.isRebooting() {
 			others = append(others, permit.Request{Purpose: permit.Update}.Disruption(m.Name))

@@ -117,7 +117,14 @@ func TestEverythingAtOnce(t *testing.T) {
 	first := need.Seed(t)
 	before := debug.SetGCPercent(1000) // the heap is tiny
 	t.Cleanup(func() { debug.SetGCPercent(before) })
-	for seed := first; seed < first+*seeds; seed++ {
+	all := []uint64{91, 376, 508, 627, 1200} // each has found a fault
+	if *seeds == 1 {
+		all = nil
+	}
+	for i := range *seeds {
+		all = append(all, first+i)
+	}
+	for _, seed := range all {
 		t.Run(fmt.Sprint("seed ", seed), func(t *testing.T) {
 			t.Parallel()
 			s := story{Rand: rand.New(rand.NewPCG(seed, 0))}

@@ -39,6 +39,8 @@ type Record struct {
 	Refusal *Refusal `json:"refusal,omitempty"`
 	// Services are the names in DNS that the node shares with another. A name stays while its instance is down, so that is missed.
 	Services []string `json:"services,omitempty"`
+	// Down are those of Services that did not work when the node got its permit. Its drain hides that afterwards.
+	Down []string `json:"down,omitempty"`
 }
 
 // IsGranted reports whether the node has a permit.

@@ -8,7 +8,7 @@ import (
 
 	"mvdan.cc/sh/v3/syntax"
 
-	"github.com/corebox-os/corebox/pkg/base/slicesx"
+	"github.com/corebox-os/corebox/pkg/base/lists"
 )
 
 // Complete returns what the word that ends at a byte of a line may become, and where it
@@ -32,7 +32,7 @@ func (sh *Shell) Complete(line string, at int) (from int, words []string) {
 }
 
 func withPrefix(names []string, prefix string) []string {
-	return slicesx.Filter(names, func(name string) bool { return strings.HasPrefix(name, prefix) })
+	return lists.Filter(names, func(name string) bool { return strings.HasPrefix(name, prefix) })
 }
 
 // wordBefore finds the start of the last word, and whether a command's name stands there.

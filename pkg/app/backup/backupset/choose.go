@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"github.com/corebox-os/corebox/pkg/app/backup/transfer"
-	"github.com/corebox-os/corebox/pkg/base/slicesx"
+	"github.com/corebox-os/corebox/pkg/base/lists"
 )
 
 // This file chooses the snapshots of every restore. doubts.go says when the owner has to.
@@ -57,7 +57,7 @@ var ErrUnknown = errors.New("the repository has no")
 // Choose takes the last backup that counts, or the named one. A service that it lacks gets its last backup before that.
 // Choose fails with a *Doubt if a service would get its latest unasked, and that may not be what the owner means.
 func Choose(q Query) (Choice, error) {
-	histories := slicesx.Map(q.Sources, func(from Source) History { return Read(from.Listing, from.Owner.Group) })
+	histories := lists.Map(q.Sources, func(from Source) History { return Read(from.Listing, from.Owner.Group) })
 	q.discountUnfollowed(histories)
 	anchors, err := q.anchors(histories)
 	if err != nil {

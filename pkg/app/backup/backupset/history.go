@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"github.com/corebox-os/corebox/pkg/app/backup/transfer"
-	"github.com/corebox-os/corebox/pkg/base/slicesx"
+	"github.com/corebox-os/corebox/pkg/base/lists"
 )
 
 // This file groups the snapshots of a listing into backups, and puts those in order.
@@ -144,7 +144,7 @@ func (r Record) snapshotsAmong(some []transfer.Snapshot) (named []transfer.Snaps
 func Sort(listing []transfer.Snapshot) []transfer.Snapshot {
 	sorted := slices.DeleteFunc(slices.Clone(listing), isOfService)
 	slices.SortStableFunc(sorted, func(a, b transfer.Snapshot) int { return a.Time.Compare(b.Time) })
-	groups := slicesx.Map(listing, func(s transfer.Snapshot) string { return s.Group })
+	groups := lists.Map(listing, func(s transfer.Snapshot) string { return s.Group })
 	slices.Sort(groups)
 	for _, group := range slices.Compact(groups) {
 		for _, b := range Read(listing, group) {

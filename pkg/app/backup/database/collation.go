@@ -14,7 +14,7 @@ import (
 	"github.com/moby/moby/client"
 
 	"github.com/corebox-os/corebox/pkg/app/reconcile/engine"
-	"github.com/corebox-os/corebox/pkg/base/slicesx"
+	"github.com/corebox-os/corebox/pkg/base/lists"
 	"github.com/corebox-os/corebox/pkg/model/project"
 )
 
@@ -249,7 +249,7 @@ BEGIN
 END $$;
 COMMIT;
 SHOW corebox.failed;`
-	oids := slicesx.Map(indexes, func(index project.Index) string { return fmt.Sprint(index.OID) })
+	oids := lists.Map(indexes, func(index project.Index) string { return fmt.Sprint(index.OID) })
 	values, err := d.run(ctx, fmt.Sprintf(script, d.recordMixedVersions(), strings.Join(oids, ", ")))
 	if err != nil {
 		return nil, err

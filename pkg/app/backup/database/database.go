@@ -14,7 +14,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"github.com/corebox-os/corebox/pkg/base/slicesx"
+	"github.com/corebox-os/corebox/pkg/base/lists"
 	"github.com/corebox-os/corebox/pkg/model/project"
 )
 
@@ -131,7 +131,7 @@ func (d Description) HasOtherAccounts(earlier Description) bool {
 }
 
 func (d Description) kind() *kind {
-	return slicesx.First(kinds, func(k *kind) bool { return k.name == d.Engine })
+	return lists.First(kinds, func(k *kind) bool { return k.name == d.Engine })
 }
 
 // Check fails unless the engine is known, and Dir is a clean absolute path.

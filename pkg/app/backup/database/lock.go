@@ -12,7 +12,7 @@ import (
 	"time"
 
 	"github.com/corebox-os/corebox/pkg/base/clock"
-	"github.com/corebox-os/corebox/pkg/base/slicesx"
+	"github.com/corebox-os/corebox/pkg/base/lists"
 )
 
 // This file makes the files of MariaDB and MySQL fit for a paused copy. InnoDB recovers from any instant by itself.
@@ -62,7 +62,7 @@ func (s *Server) lockTables(ctx context.Context, prefersFlush bool) (*Lock, erro
 	if err != nil {
 		return nil, err
 	}
-	names := slicesx.Map(tables, table.String)
+	names := lists.Map(tables, table.String)
 	statement := "LOCK TABLES " + strings.Join(names, " READ, ") + " READ"
 	if prefersFlush || len(buffered) > 0 {
 		statement = "FLUSH NO_WRITE_TO_BINLOG TABLES " + strings.Join(names, ", ") + " WITH READ LOCK"

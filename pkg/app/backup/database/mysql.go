@@ -13,7 +13,7 @@ import (
 	"strings"
 
 	"github.com/corebox-os/corebox/pkg/app/backup/internal/command"
-	"github.com/corebox-os/corebox/pkg/base/slicesx"
+	"github.com/corebox-os/corebox/pkg/base/lists"
 )
 
 // This file is for MariaDB too.
@@ -58,7 +58,7 @@ func mysqlLogins(c *container) (logins []login) {
 
 // mysqlSocket leaves out the socket of the X protocol. It returns "" if there is no other socket.
 func mysqlSocket(s *Server) string {
-	return slicesx.First(s.listeners.sockets, func(socket string) bool { return !strings.Contains(path.Base(socket), "mysqlx") })
+	return lists.First(s.listeners.sockets, func(socket string) bool { return !strings.Contains(path.Base(socket), "mysqlx") })
 }
 
 func mysqlCommand(s *Server, program string, args ...string) command.Command {

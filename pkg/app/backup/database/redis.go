@@ -12,7 +12,7 @@ import (
 
 	"github.com/corebox-os/corebox/pkg/app/backup/internal/command"
 	"github.com/corebox-os/corebox/pkg/app/reconcile/engine"
-	"github.com/corebox-os/corebox/pkg/base/slicesx"
+	"github.com/corebox-os/corebox/pkg/base/lists"
 )
 
 // This file is for Valkey too.
@@ -46,7 +46,7 @@ func redisLogins(c *container) []login {
 	for _, name := range []string{"REDIS_PASSWORD", "VALKEY_PASSWORD", "REDISCLI_AUTH", "VALKEYCLI_AUTH", "REDIS_HOST_PASSWORD", "REDIS_PASS"} {
 		passwords = append(passwords, c.variable(name))
 	}
-	return slicesx.Map(passwords, func(password string) login { return login{password: password} })
+	return lists.Map(passwords, func(password string) login { return login{password: password} })
 }
 
 // askRedis returns the response, which may be an error message.

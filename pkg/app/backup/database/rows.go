@@ -11,7 +11,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/corebox-os/corebox/pkg/base/slicesx"
+	"github.com/corebox-os/corebox/pkg/base/lists"
 )
 
 // This file dumps the rows of a MariaDB or MySQL that has FLOAT columns. The server sends six digits of such a value,
@@ -182,7 +182,7 @@ func dumpWithFloats(ctx context.Context, s *Server, w io.Writer) error {
 
 // dumpRows releases the table at its end, so that a change of its definition does not wait for the other tables.
 func dumpRows(ctx context.Context, snapshot *session, w io.Writer, t table, format rowFormat) error {
-	names := slicesx.Map(format.columns, func(c column) string { return c.name })
+	names := lists.Map(format.columns, func(c column) string { return c.name })
 	insert := fmt.Sprintf("INSERT INTO %s (%s) VALUES ", t.name, strings.Join(names, ","))
 	var rows []byte
 	flush := func() error {

@@ -21,7 +21,7 @@ import (
 	"github.com/corebox-os/corebox/pkg/app/reconcile/observe"
 	"github.com/corebox-os/corebox/pkg/app/reconcile/spec"
 	"github.com/corebox-os/corebox/pkg/app/reconcile/state"
-	"github.com/corebox-os/corebox/pkg/base/slicesx"
+	"github.com/corebox-os/corebox/pkg/base/lists"
 )
 
 // This file chooses how a service that inherits its backups is saved, by the servers that run in it.
@@ -187,7 +187,7 @@ func (b *backup) serversIn(l locate.Location) []*database.Server {
 	if b.db.isOnlyDump {
 		return nil
 	}
-	targets := slicesx.Map(b.capture.data, func(l locate.Location) string { return l.Target })
+	targets := lists.Map(b.capture.data, func(l locate.Location) string { return l.Target })
 	return state.Without(b.db.servers, func(s *database.Server) bool {
 		return !s.HasDumps() || spec.Innermost(slices.Values(targets), s.Dir) != l.Target
 	})

@@ -22,7 +22,7 @@ import (
 	"github.com/corebox-os/corebox/pkg/app/reconcile/decide"
 	"github.com/corebox-os/corebox/pkg/app/reconcile/observe"
 	"github.com/corebox-os/corebox/pkg/app/reconcile/spec"
-	"github.com/corebox-os/corebox/pkg/base/slicesx"
+	"github.com/corebox-os/corebox/pkg/base/lists"
 )
 
 // This file copies data in passes while its services run, and ends with a pass for which they are paused.
@@ -216,7 +216,7 @@ func pauseFor(ctx context.Context, o *operation.Operation, all []*backup, copies
 	if err != nil {
 		return err
 	}
-	places := slicesx.Map(copies, func(c *stagedCopy) spec.MountedPlace { return c.Place })
+	places := lists.Map(copies, func(c *stagedCopy) spec.MountedPlace { return c.Place })
 	var ids, names []string
 	for _, c := range decide.Writers(slices.Concat(facts.Containers, facts.Others).Active(), places) {
 		name := c.Name

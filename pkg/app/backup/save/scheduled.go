@@ -13,7 +13,7 @@ import (
 	"github.com/corebox-os/corebox/pkg/app/backup/transfer"
 	"github.com/corebox-os/corebox/pkg/app/reconcile/observe"
 	"github.com/corebox-os/corebox/pkg/app/runs"
-	"github.com/corebox-os/corebox/pkg/base/slicesx"
+	"github.com/corebox-os/corebox/pkg/base/lists"
 	"github.com/corebox-os/corebox/pkg/model/project"
 )
 
@@ -141,7 +141,7 @@ func backUpInTime(ctx context.Context, t *schedule.Task, due []*backup) []*backu
 func Now(ctx context.Context, o *operation.Operation, r transfer.Request) (reply transfer.Reply, err error) {
 	reply.Failures, reply.Skipped = map[string]string{}, map[string]string{}
 	err = schedule.WithTask(o.Node, o.Local.Group, "", func(t *schedule.Task) error {
-		all := slicesx.Map(r.Names, func(name string) *backup { return &backup{task: t.Of(name)} })
+		all := lists.Map(r.Names, func(name string) *backup { return &backup{task: t.Of(name)} })
 		backUpOrYield(ctx, o, all, r.Backup)
 		for _, b := range all {
 			b.report(ctx, &reply)

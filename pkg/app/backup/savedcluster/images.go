@@ -8,7 +8,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/corebox-os/corebox/pkg/base/slicesx"
+	"github.com/corebox-os/corebox/pkg/base/lists"
 	"github.com/corebox-os/corebox/pkg/model/project"
 )
 
@@ -74,7 +74,7 @@ func (i Image) Check() error {
 
 // Digests returns those of the Blobs.
 func (i Image) Digests() (all []string) {
-	return slicesx.Map(i.Blobs, func(blob project.Blob) string { return blob.Digest })
+	return lists.Map(i.Blobs, func(blob project.Blob) string { return blob.Digest })
 }
 
 // SizeOf returns the bytes that some images take together, with each layer once.

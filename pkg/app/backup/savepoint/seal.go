@@ -16,7 +16,7 @@ import (
 	"github.com/corebox-os/corebox/pkg/app/reconcile/observe"
 	"github.com/corebox-os/corebox/pkg/app/reconcile/spec"
 	"github.com/corebox-os/corebox/pkg/base/atomicfile"
-	"github.com/corebox-os/corebox/pkg/base/slicesx"
+	"github.com/corebox-os/corebox/pkg/base/lists"
 )
 
 // This file makes a savepoint, in one pass while the services run and one after they have stopped.
@@ -83,7 +83,7 @@ func (s *Savepoint) Seal(ctx context.Context) error {
 
 // outermost leaves out a volume that does not exist yet, which has no path.
 func outermost(places []spec.MountedPlace) (paths []string) {
-	all := slicesx.Map(places, func(p spec.MountedPlace) string { return p.Path })
+	all := lists.Map(places, func(p spec.MountedPlace) string { return p.Path })
 	slices.Sort(all)
 	for _, path := range all {
 		if filepath.IsAbs(path) && !slices.ContainsFunc(paths, func(outer string) bool { return spec.IsBelow(outer, path) }) {

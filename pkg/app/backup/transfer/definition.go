@@ -7,7 +7,7 @@ import (
 	"io"
 	"slices"
 
-	"github.com/corebox-os/corebox/pkg/base/slicesx"
+	"github.com/corebox-os/corebox/pkg/base/lists"
 	"github.com/corebox-os/corebox/pkg/model/project"
 )
 
@@ -59,7 +59,7 @@ func (r *Recorder) Add(s project.Service) {
 
 // Services returns what is recorded, in the order in which it was added.
 func (r *Recorder) Services() (services []project.Service) {
-	return slicesx.Map(r.records, func(one record) project.Service { return one.service })
+	return lists.Map(r.records, func(one record) project.Service { return one.service })
 }
 
 func (r *Recorder) size() (sum int) {

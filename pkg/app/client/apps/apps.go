@@ -21,7 +21,7 @@ import (
 	"github.com/corebox-os/corebox/pkg/app/client/nodeapi"
 	"github.com/corebox-os/corebox/pkg/app/client/plan"
 	"github.com/corebox-os/corebox/pkg/app/client/run"
-	"github.com/corebox-os/corebox/pkg/base/slicesx"
+	"github.com/corebox-os/corebox/pkg/base/lists"
 	"github.com/corebox-os/corebox/pkg/cluster/local"
 	"github.com/corebox-os/corebox/pkg/cluster/registry"
 	"github.com/corebox-os/corebox/pkg/control/rollout"
@@ -191,7 +191,7 @@ func (c *Client) Around(ctx context.Context, i Intent, act func() error) error {
 		c.reportRemoval(ctx, changes, began)
 		return nil
 	}
-	failures := slicesx.Map(changes, func(change *Change) error { return c.runner().Judge(ctx, change.facts, change.Plan, began) })
+	failures := lists.Map(changes, func(change *Change) error { return c.runner().Judge(ctx, change.facts, change.Plan, began) })
 	return errors.Join(failures...)
 }
 

@@ -13,7 +13,7 @@ import (
 	"github.com/corebox-os/corebox/pkg/app/backup/restic"
 	"github.com/corebox-os/corebox/pkg/app/backup/savedcluster"
 	"github.com/corebox-os/corebox/pkg/app/backup/transfer"
-	"github.com/corebox-os/corebox/pkg/base/slicesx"
+	"github.com/corebox-os/corebox/pkg/base/lists"
 	"github.com/corebox-os/corebox/pkg/model/project"
 )
 
@@ -154,7 +154,7 @@ func (r *SavedCluster) repositories(given project.ClusterBackup) map[string]proj
 func (r *SavedCluster) listData(ctx context.Context, run RunRestic, given project.ClusterBackup) error {
 	repositories := r.repositories(given)
 	keys := slices.Sorted(maps.Keys(repositories))
-	runs := slicesx.Map(keys, func(key string) ResticRun { return listingOf(repositories[key]) })
+	runs := lists.Map(keys, func(key string) ResticRun { return listingOf(repositories[key]) })
 	results, err := run(ctx, runs)
 	if err != nil {
 		return err
@@ -184,7 +184,7 @@ func (r *SavedCluster) OwnRepositories() (all []string) {
 
 // Describe says for people which saved cluster this is.
 func (r *SavedCluster) Describe() string {
-	nodes := slicesx.Map(r.Cluster.Nodes, func(n savedcluster.Node) string { return fmt.Sprintf("%s (%s)", n.Name, n.Address) })
+	nodes := lists.Map(r.Cluster.Nodes, func(n savedcluster.Node) string { return fmt.Sprintf("%s (%s)", n.Name, n.Address) })
 	return fmt.Sprintf("the cluster of %s, from the snapshot %s", strings.Join(nodes, ", "), describeSaved(r.Snapshot))
 }
 

@@ -17,7 +17,7 @@ import (
 	"github.com/corebox-os/corebox/pkg/app/client/plan"
 	"github.com/corebox-os/corebox/pkg/app/client/succession"
 	"github.com/corebox-os/corebox/pkg/app/store/blobstore"
-	"github.com/corebox-os/corebox/pkg/base/slicesx"
+	"github.com/corebox-os/corebox/pkg/base/lists"
 	"github.com/corebox-os/corebox/pkg/box/datarecord"
 	"github.com/corebox-os/corebox/pkg/control/rollout"
 )
@@ -83,7 +83,7 @@ func (c *Client) awaitRest(ctx context.Context, name string) error {
 
 // loadLostBlobs gets an application's built images and large files from the saved cluster, if no replica has them.
 func (c *Client) loadLostBlobs(ctx context.Context, name string) error {
-	missing := slicesx.FlatMap(c.groups().ServicesAt(ctx, name, c.groups().InEffect(name)), catalog.BlobsOf)
+	missing := lists.FlatMap(c.groups().ServicesAt(ctx, name, c.groups().InEffect(name)), catalog.BlobsOf)
 	upload := blobstore.Upload{Replicas: c.groups().LiveReplicas(c.Access), Group: name}
 	missing, err := upload.Lacking(ctx, slices.Compact(slices.Sorted(slices.Values(missing))))
 	if err != nil || len(missing) == 0 {

@@ -13,7 +13,7 @@ import (
 
 	"github.com/corebox-os/corebox/pkg/app/client/catalog"
 	"github.com/corebox-os/corebox/pkg/app/client/nodeapi"
-	"github.com/corebox-os/corebox/pkg/base/slicesx"
+	"github.com/corebox-os/corebox/pkg/base/lists"
 	"github.com/corebox-os/corebox/pkg/cluster/registry"
 	"github.com/corebox-os/corebox/pkg/model/finding"
 	"github.com/corebox-os/corebox/pkg/model/project"
@@ -100,7 +100,7 @@ func WithData(ctx context.Context, c *catalog.Catalog, name string, data []Data)
 	if err != nil {
 		return p, err
 	}
-	found := slicesx.Map(data, func(d Data) project.Stored { return d.Stored })
+	found := lists.Map(data, func(d Data) project.Stored { return d.Stored })
 	c.NoteStored(p, found)
 	return c.Current(ctx, name)
 }

@@ -7,7 +7,7 @@ import (
 	"strings"
 
 	"github.com/corebox-os/corebox/pkg/app/store/records"
-	"github.com/corebox-os/corebox/pkg/base/slicesx"
+	"github.com/corebox-os/corebox/pkg/base/lists"
 	"github.com/corebox-os/corebox/pkg/control/keys"
 	"github.com/corebox-os/corebox/pkg/control/rollout"
 )
@@ -16,7 +16,7 @@ import (
 
 // refreshWith reads the groups, and the documents of some applications as of the same moment.
 func (c *Catalog) refreshWith(ctx context.Context, applications []string) error {
-	prefixes := slicesx.Map(applications, func(name string) string { return string(keys.Documents(name)) })
+	prefixes := lists.Map(applications, func(name string) string { return string(keys.Documents(name)) })
 	snapshot, err := records.SnapshotWith(ctx, c.store, prefixes)
 	if err != nil {
 		return err

@@ -13,7 +13,7 @@ import (
 
 	"github.com/corebox-os/corebox/pkg/app/store/blobstore"
 	"github.com/corebox-os/corebox/pkg/base/hostfile"
-	"github.com/corebox-os/corebox/pkg/base/slicesx"
+	"github.com/corebox-os/corebox/pkg/base/lists"
 	"github.com/corebox-os/corebox/pkg/control/keys"
 	"github.com/corebox-os/corebox/pkg/control/rollout"
 	"github.com/corebox-os/corebox/pkg/model/project"
@@ -209,7 +209,7 @@ func (p *definitions) service(ctx context.Context, id string) (project.Service, 
 }
 
 func definitionIDs(entries []project.Entry) (ids []string) {
-	return slicesx.Map(entries, func(e project.Entry) string { return e.DefinitionID })
+	return lists.Map(entries, func(e project.Entry) string { return e.DefinitionID })
 }
 
 // services returns the services of a manifest, in its order, with the backups that they inherit.

@@ -6,7 +6,7 @@ import (
 	"slices"
 
 	"github.com/corebox-os/corebox/pkg/app/store/gateway"
-	"github.com/corebox-os/corebox/pkg/base/slicesx"
+	"github.com/corebox-os/corebox/pkg/base/lists"
 	"github.com/corebox-os/corebox/pkg/control/rollout"
 	"github.com/corebox-os/corebox/pkg/model/firewall/rules"
 	"github.com/corebox-os/corebox/pkg/node/change"
@@ -76,7 +76,7 @@ type ties map[string][]string
 func (t ties) reachableFrom(group string) []string {
 	names := []string{group}
 	for at := 0; at < len(names); at++ {
-		names = slicesx.AppendNew(names, t[names[at]]...)
+		names = lists.AppendNew(names, t[names[at]]...)
 	}
 	slices.Sort(names)
 	return names

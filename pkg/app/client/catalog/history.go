@@ -8,7 +8,7 @@ import (
 
 	"github.com/corebox-os/corebox/pkg/app/client/plan"
 	"github.com/corebox-os/corebox/pkg/app/store/records"
-	"github.com/corebox-os/corebox/pkg/base/slicesx"
+	"github.com/corebox-os/corebox/pkg/base/lists"
 	"github.com/corebox-os/corebox/pkg/control/keys"
 	"github.com/corebox-os/corebox/pkg/control/rollout"
 	"github.com/corebox-os/corebox/pkg/model/project"
@@ -171,7 +171,7 @@ func (c *Catalog) servicesOfAll(ctx context.Context, group string, revisions []r
 	for _, r := range revisions {
 		m, _ := c.Manifest(ctx, group, r) // a new revision may repair that
 		for _, e := range m.Services {
-			ids = slicesx.AppendNew(ids, e.DefinitionID)
+			ids = lists.AppendNew(ids, e.DefinitionID)
 		}
 	}
 	if c.definitions(group).fetch(ctx, ids) != nil { // Err has the failure

@@ -18,7 +18,7 @@ import (
 	"go.yaml.in/yaml/v3"
 
 	"github.com/corebox-os/corebox/pkg/app/store/groupconfig"
-	"github.com/corebox-os/corebox/pkg/base/slicesx"
+	"github.com/corebox-os/corebox/pkg/base/lists"
 	"github.com/corebox-os/corebox/pkg/model/project"
 	"github.com/corebox-os/corebox/pkg/node/config/document"
 	"github.com/corebox-os/corebox/pkg/node/provision"
@@ -52,7 +52,7 @@ func commentedOptions(path string, d provision.Document) (o project.Options, err
 	if err := checkPlacesOfOptions(path, d); err != nil {
 		return o, err
 	}
-	found := slicesx.FlatMap(texts, func(text []byte) [][][]byte { return optionsComment().FindAllSubmatch(document.Normalize(text), -1) })
+	found := lists.FlatMap(texts, func(text []byte) [][][]byte { return optionsComment().FindAllSubmatch(document.Normalize(text), -1) })
 	switch len(found) {
 	case 0:
 		return o, nil

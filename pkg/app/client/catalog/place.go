@@ -7,7 +7,7 @@ import (
 	"slices"
 
 	"github.com/corebox-os/corebox/pkg/app/store/placement"
-	"github.com/corebox-os/corebox/pkg/base/slicesx"
+	"github.com/corebox-os/corebox/pkg/base/lists"
 	"github.com/corebox-os/corebox/pkg/cluster/keyspace"
 	"github.com/corebox-os/corebox/pkg/cluster/secret"
 	"github.com/corebox-os/corebox/pkg/control/keys"
@@ -97,7 +97,7 @@ func (c *Catalog) compareWithEffect(ctx context.Context, name string, m project.
 
 // servicesInUse leaves out what cannot be read, so that a new revision can repair that.
 func (c *Catalog) servicesInUse(ctx context.Context, name string) (all []project.Service) {
-	return slicesx.FlatMap(c.inUse(name), func(r rollout.Revision) []project.Service { return c.ServicesAt(ctx, name, r) })
+	return lists.FlatMap(c.inUse(name), func(r rollout.Revision) []project.Service { return c.ServicesAt(ctx, name, r) })
 }
 
 // pastDataNodes returns where a group's data is, and the last services. The revision in effect counts most, then

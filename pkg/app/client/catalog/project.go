@@ -5,7 +5,7 @@ import (
 	"fmt"
 	"slices"
 
-	"github.com/corebox-os/corebox/pkg/base/slicesx"
+	"github.com/corebox-os/corebox/pkg/base/lists"
 	"github.com/corebox-os/corebox/pkg/model/project"
 )
 
@@ -81,7 +81,7 @@ func (p Project) Only(names []string) []project.Service {
 // WithSharers adds the services that must be on one node with some others, because they share data. It adds none of apart.
 func (p Project) WithSharers(named []string, apart ...string) (names []string, err error) {
 	add := func(name string) {
-		names = slicesx.AppendNew(names, name)
+		names = lists.AppendNew(names, name)
 	}
 	for _, name := range named {
 		add(name)

@@ -8,7 +8,7 @@ import (
 
 	"github.com/corebox-os/corebox/pkg/app/client/plan"
 	"github.com/corebox-os/corebox/pkg/app/store/records"
-	"github.com/corebox-os/corebox/pkg/base/slicesx"
+	"github.com/corebox-os/corebox/pkg/base/lists"
 	"github.com/corebox-os/corebox/pkg/control/keys"
 	"github.com/corebox-os/corebox/pkg/control/rollout"
 	"github.com/corebox-os/corebox/pkg/model/project"
@@ -99,5 +99,5 @@ func Clash(a, b plan.SavedGroup) string {
 		return problems
 	}
 	known := slices.Concat(problemsOf(a), problemsOf(b))
-	return slicesx.First(problemsOf(b, a), func(problem string) bool { return !slices.Contains(known, problem) })
+	return lists.First(problemsOf(b, a), func(problem string) bool { return !slices.Contains(known, problem) })
 }

@@ -3,7 +3,7 @@ package catalog
 import (
 	"slices"
 
-	"github.com/corebox-os/corebox/pkg/base/slicesx"
+	"github.com/corebox-os/corebox/pkg/base/lists"
 	"github.com/corebox-os/corebox/pkg/model/project"
 )
 
@@ -23,7 +23,7 @@ func (c *Catalog) PossibleWriters(p Project) (names []string) {
 }
 
 func (p Project) placements() (all []project.Placement) {
-	return slicesx.Map(p.Manifest.Services, func(e project.Entry) project.Placement { return e.Placement })
+	return lists.Map(p.Manifest.Services, func(e project.Entry) project.Placement { return e.Placement })
 }
 
 // AddWriters makes some possible writers inherit the backups in all revisions that the Catalog reads from now on.

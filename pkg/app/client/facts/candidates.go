@@ -11,7 +11,7 @@ import (
 	"github.com/corebox-os/corebox/pkg/app/backup/backupset"
 	"github.com/corebox-os/corebox/pkg/app/backup/transfer"
 	"github.com/corebox-os/corebox/pkg/app/client/plan"
-	"github.com/corebox-os/corebox/pkg/base/slicesx"
+	"github.com/corebox-os/corebox/pkg/base/lists"
 	"github.com/corebox-os/corebox/pkg/control/rollout"
 	"github.com/corebox-os/corebox/pkg/model/project"
 )
@@ -83,7 +83,7 @@ func (r *restoration) beginningOf(ctx context.Context, service string, at time.T
 // consentOf returns what the operator has permitted a service in one revision.
 func (r *restoration) consentOf(ctx context.Context, revision rollout.Revision, service string) project.Consent {
 	m, _ := r.Catalog.Manifest(ctx, r.group, revision) // a deletion has none
-	return slicesx.First(m.Services, func(e project.Entry) bool { return e.Name == service && e.Consent.Revision == revision.Number }).Consent
+	return lists.First(m.Services, func(e project.Entry) bool { return e.Name == service && e.Consent.Revision == revision.Number }).Consent
 }
 
 // revokedUpgrade returns the revision that has brought some code of a snapshot's time, if the application has since

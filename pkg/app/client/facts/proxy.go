@@ -13,7 +13,7 @@ import (
 
 	"github.com/corebox-os/corebox/pkg/app/client/plan"
 	"github.com/corebox-os/corebox/pkg/app/store/records"
-	"github.com/corebox-os/corebox/pkg/base/slicesx"
+	"github.com/corebox-os/corebox/pkg/base/lists"
 	"github.com/corebox-os/corebox/pkg/cluster/registry"
 	"github.com/corebox-os/corebox/pkg/model/advice"
 	"github.com/corebox-os/corebox/pkg/model/project"
@@ -84,7 +84,7 @@ func (c *Change) changesNodesOf(service string) bool {
 
 // describeWay continues a sentence about a domain, given the nodes that will run the proxy.
 func (r *Reader) describeWay(ctx context.Context, host string, proxies []string, words advice.Words) string {
-	places := slicesx.Map(proxies, func(name string) string { return fmt.Sprintf("%s (%s)", name, r.Catalog.Nodes[name].Address) })
+	places := lists.Map(proxies, func(name string) string { return fmt.Sprintf("%s (%s)", name, r.Catalog.Nodes[name].Address) })
 	text := "has to lead to the ports 80 and 443 of " + strings.Join(places, ", ")
 	if len(proxies) == 0 {
 		text = "has to lead to the node on which " + words.OfAppctl().Quote("https", "", "--node", "NODE") + " starts the proxy"

@@ -6,8 +6,8 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/corebox-os/corebox/pkg/base/lists"
 	"github.com/corebox-os/corebox/pkg/base/series"
-	"github.com/corebox-os/corebox/pkg/base/slicesx"
 	nodechange "github.com/corebox-os/corebox/pkg/node/change"
 	nodeplan "github.com/corebox-os/corebox/pkg/node/plan"
 )
@@ -29,7 +29,7 @@ func (s *NodeSentences) Addf(node, format string, args ...any) {
 	if s.nodes[sentence] == nil {
 		s.order = append(s.order, sentence)
 	}
-	s.nodes[sentence] = slicesx.AppendNew(s.nodes[sentence], node)
+	s.nodes[sentence] = lists.AppendNew(s.nodes[sentence], node)
 }
 
 // Lines returns each sentence after the names of its nodes.
@@ -103,7 +103,7 @@ type Removal struct {
 func (all Previews) Removal(group string) Removal {
 	r := Removal{Group: group}
 	for _, node := range slices.Sorted(maps.Keys(all)) {
-		r.Keys = slicesx.AppendNew(r.Keys, all[node].Removed...)
+		r.Keys = lists.AppendNew(r.Keys, all[node].Removed...)
 		r.Users = append(r.Users, all[node].RemovedUsers...)
 	}
 	return r

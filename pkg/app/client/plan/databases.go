@@ -8,7 +8,7 @@ import (
 
 	"github.com/corebox-os/corebox/pkg/app/client/internal/oldproxy"
 	"github.com/corebox-os/corebox/pkg/app/neighbours"
-	"github.com/corebox-os/corebox/pkg/base/slicesx"
+	"github.com/corebox-os/corebox/pkg/base/lists"
 	"github.com/corebox-os/corebox/pkg/model/project"
 )
 
@@ -75,8 +75,8 @@ func (f Facts) MayBeTransaction(i Intent) bool {
 
 // usedDatabases lists the databases outside the application to which a service's node has seen it connect, or returns "".
 func (f Facts) usedDatabases(service string) string {
-	servers := slicesx.FlatMap(f.stepsOf(service), func(step project.Step) []netip.AddrPort { return step.OutsideDatabases })
+	servers := lists.FlatMap(f.stepsOf(service), func(step project.Step) []netip.AddrPort { return step.OutsideDatabases })
 	slices.SortFunc(servers, netip.AddrPort.Compare)
-	names := slicesx.Map(slices.Compact(servers), netip.AddrPort.String)
+	names := lists.Map(slices.Compact(servers), netip.AddrPort.String)
 	return english.WordSeries(names, "and")
 }

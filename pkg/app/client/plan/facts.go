@@ -8,7 +8,7 @@ import (
 	"github.com/corebox-os/corebox/pkg/app/client/internal/oldproxy"
 	"github.com/corebox-os/corebox/pkg/app/neighbours"
 	"github.com/corebox-os/corebox/pkg/app/store/judge"
-	"github.com/corebox-os/corebox/pkg/base/slicesx"
+	"github.com/corebox-os/corebox/pkg/base/lists"
 	"github.com/corebox-os/corebox/pkg/box/datarecord"
 	"github.com/corebox-os/corebox/pkg/control/rollout"
 	"github.com/corebox-os/corebox/pkg/model/project"
@@ -152,15 +152,15 @@ type Proxy struct {
 
 // Find returns a service by its name.
 func (s State) Find(name string) (Service, bool) {
-	return slicesx.Find(s.Services, func(service Service) bool { return service.Name == name })
+	return lists.Find(s.Services, func(service Service) bool { return service.Name == name })
 }
 
 func (s State) definitions() (all []project.Service) {
-	return slicesx.Map(s.Services, func(service Service) project.Service { return service.Service })
+	return lists.Map(s.Services, func(service Service) project.Service { return service.Service })
 }
 
 func (s State) names() (all []string) {
-	return slicesx.Map(s.Services, func(service Service) string { return service.Name })
+	return lists.Map(s.Services, func(service Service) string { return service.Name })
 }
 
 // routes returns the routes of all services. Each route that the password of its domain covers is locked.
@@ -205,7 +205,7 @@ func (s Service) KeepsRunning() bool {
 func (s Service) isIdle() bool { return s.IsStopped() || s.Scale() == 0 }
 
 func (f Facts) arrival(service string) (Arrival, bool) {
-	return slicesx.Find(f.Arrivals, func(a Arrival) bool { return a.Service == service })
+	return lists.Find(f.Arrivals, func(a Arrival) bool { return a.Service == service })
 }
 
 func (f Facts) converts() bool {

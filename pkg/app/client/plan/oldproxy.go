@@ -9,7 +9,7 @@ import (
 	"unicode"
 
 	"github.com/corebox-os/corebox/pkg/app/client/internal/oldproxy"
-	"github.com/corebox-os/corebox/pkg/base/slicesx"
+	"github.com/corebox-os/corebox/pkg/base/lists"
 	"github.com/corebox-os/corebox/pkg/model/project"
 )
 
@@ -32,7 +32,7 @@ func (s State) containers() (all []oldproxy.Container) {
 
 // onlyPort returns 0 unless a service's definition names exactly one port of its container.
 func onlyPort(s Service) uint16 {
-	ports := slicesx.Map(s.Ports(), func(p project.Port) uint16 { return p.Target })
+	ports := lists.Map(s.Ports(), func(p project.Port) uint16 { return p.Target })
 	for _, exposed := range s.Exposed() {
 		port, _ := strconv.ParseUint(strings.TrimSuffix(exposed, "/tcp"), 10, 16) // a range is no single port
 		ports = append(ports, uint16(port))

@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"github.com/corebox-os/corebox/pkg/app/backup/transfer"
-	"github.com/corebox-os/corebox/pkg/base/slicesx"
+	"github.com/corebox-os/corebox/pkg/base/lists"
 	"github.com/corebox-os/corebox/pkg/cluster/registry"
 	"github.com/corebox-os/corebox/pkg/control/rollout"
 	"github.com/corebox-os/corebox/pkg/model/project"
@@ -254,7 +254,7 @@ func (r *GroupRecovery) notef(format string, args ...any) {
 
 // Find returns nil for a name that the lost cluster did not have.
 func (c Recovery) Find(name string) *GroupRecovery {
-	return slicesx.First(c.Groups, func(r *GroupRecovery) bool { return r.Name == name })
+	return lists.First(c.Groups, func(r *GroupRecovery) bool { return r.Name == name })
 }
 
 func (c Recovery) checkChoices(lost LostCluster, to Successor) error {

@@ -9,7 +9,7 @@ import (
 
 	"github.com/corebox-os/corebox/pkg/app/backup/backupset"
 	"github.com/corebox-os/corebox/pkg/app/backup/transfer"
-	"github.com/corebox-os/corebox/pkg/base/slicesx"
+	"github.com/corebox-os/corebox/pkg/base/lists"
 	"github.com/corebox-os/corebox/pkg/model/project"
 )
 
@@ -70,7 +70,7 @@ func (r *GroupRecovery) takeSnapshot(lost LostCluster, s project.Service, pick b
 
 // dropFormerMounts leaves in the snapshot what the service has stopped mounting since. A node would refuse that.
 func (r *GroupRecovery) dropFormerMounts(s project.Service, from *DataSource) {
-	mounted := slicesx.Map(s.VolumeEntries(), func(m project.VolumeEntry) string { return path.Clean(m.Target) })
+	mounted := lists.Map(s.VolumeEntries(), func(m project.VolumeEntry) string { return path.Clean(m.Target) })
 	for _, image := range s.Images {
 		for _, target := range image.Volumes {
 			mounted = append(mounted, path.Clean(target))

@@ -4,7 +4,7 @@ import (
 	"fmt"
 	"strings"
 
-	"github.com/corebox-os/corebox/pkg/base/slicesx"
+	"github.com/corebox-os/corebox/pkg/base/lists"
 	"github.com/corebox-os/corebox/pkg/model/project"
 )
 
@@ -46,7 +46,7 @@ func endsOfReplication(a Arrival, r project.Replication) (sentences []string) {
 // quoteAll keeps the names that a database's users have chosen from passing for our text.
 func quoteAll(names []string) string {
 	const most = 20
-	quoted := slicesx.Map(names[:min(len(names), most)], func(name string) string { return fmt.Sprintf("%.63q", name) })
+	quoted := lists.Map(names[:min(len(names), most)], func(name string) string { return fmt.Sprintf("%.63q", name) })
 	if len(names) > most {
 		quoted = append(quoted, fmt.Sprintf("and %d more", len(names)-most))
 	}

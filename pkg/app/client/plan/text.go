@@ -10,7 +10,7 @@ import (
 
 	"github.com/dustin/go-humanize/english"
 
-	"github.com/corebox-os/corebox/pkg/base/slicesx"
+	"github.com/corebox-os/corebox/pkg/base/lists"
 	"github.com/corebox-os/corebox/pkg/model/advice"
 	"github.com/corebox-os/corebox/pkg/model/project"
 )
@@ -206,7 +206,7 @@ func WayBackToData(words advice.Words, application string, revision int, cause p
 // Summarize completes the sentence "this ..." for the result of Unconsented.
 func Summarize(risks []Risk, application string) string {
 	const shown = 10
-	names := slicesx.Map(risks[:min(len(risks), shown)], func(r Risk) string { return cmp.Or(r.Object, r.Service) })
+	names := lists.Map(risks[:min(len(risks), shown)], func(r Risk) string { return cmp.Or(r.Object, r.Service) })
 	list := strings.Join(slices.Compact(names), ", ")
 	if len(risks) > shown {
 		list += fmt.Sprintf(" and %d more", len(risks)-shown)

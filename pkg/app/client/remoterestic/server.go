@@ -17,7 +17,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/corebox-os/corebox/pkg/app/client/apps"
-	"github.com/corebox-os/corebox/pkg/base/slicesx"
+	"github.com/corebox-os/corebox/pkg/base/lists"
 	"github.com/corebox-os/corebox/pkg/box/daemonconfig"
 	"github.com/corebox-os/corebox/pkg/box/image"
 	"github.com/corebox-os/corebox/pkg/box/image/registry"
@@ -118,7 +118,7 @@ func (s *server) run(ctx context.Context, run apps.ResticRun) apps.ResticResult 
 	if err != nil {
 		return apps.ResticResult{Failure: fmt.Sprintf("the server cannot pull %s: %v", run.Image, err)}
 	}
-	layers := slicesx.Map(found.Config.RootFS.DiffIDs, s.registry.Store.Layer)
+	layers := lists.Map(found.Config.RootFS.DiffIDs, s.registry.Store.Layer)
 	root, err := newRoot(layers, run)
 	defer root.remove()
 	if err != nil {

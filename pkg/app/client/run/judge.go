@@ -15,7 +15,7 @@ import (
 	"github.com/corebox-os/corebox/pkg/app/store/judge"
 	"github.com/corebox-os/corebox/pkg/app/store/records"
 	"github.com/corebox-os/corebox/pkg/base/clock"
-	"github.com/corebox-os/corebox/pkg/base/slicesx"
+	"github.com/corebox-os/corebox/pkg/base/lists"
 	"github.com/corebox-os/corebox/pkg/box/httpprobe"
 	"github.com/corebox-os/corebox/pkg/cluster/registry"
 	"github.com/corebox-os/corebox/pkg/control/rollout"
@@ -141,7 +141,7 @@ func (r Runner) report(c *facts.Change, p plan.Plan, v verdict) error {
 			}
 		}
 	}
-	failures := slicesx.Map(v.failures, func(f finding.Finding) string { return f.Text(words) })
+	failures := lists.Map(v.failures, func(f finding.Finding) string { return f.Text(words) })
 	if len(failures) > 0 {
 		return plan.Listing("all steps are done, but "+c.Wanted.Name+" does not work"+wayBack(c, p, v)+wayBackToData(c), failures)
 	}

@@ -12,7 +12,7 @@ import (
 	"github.com/corebox-os/corebox/pkg/app/client/facts"
 	"github.com/corebox-os/corebox/pkg/app/oldsite"
 	"github.com/corebox-os/corebox/pkg/base/clock"
-	"github.com/corebox-os/corebox/pkg/base/slicesx"
+	"github.com/corebox-os/corebox/pkg/base/lists"
 	"github.com/corebox-os/corebox/pkg/control/rollout"
 )
 
@@ -215,7 +215,7 @@ func (j job) reportMove() {
 	old := j.arrival
 	j.sayf("%s has moved in; the project on %s is stopped, and nothing was deleted there", j.name, old.Host)
 	if len(j.Old.Elsewhere) > 0 {
-		addresses := slicesx.Map(j.Proxy.Nodes, func(node string) string { return j.groups().Nodes[node].Address.String() })
+		addresses := lists.Map(j.Proxy.Nodes, func(node string) string { return j.groups().Nodes[node].Address.String() })
 		j.sayf("%s is down until you point %s at the proxy (%s)", j.name, strings.Join(j.Old.Elsewhere, ", "), strings.Join(addresses, ", "))
 	}
 }

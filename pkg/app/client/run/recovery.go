@@ -13,7 +13,7 @@ import (
 	"github.com/corebox-os/corebox/pkg/app/client/plan"
 	"github.com/corebox-os/corebox/pkg/app/client/succession"
 	"github.com/corebox-os/corebox/pkg/app/store/records"
-	"github.com/corebox-os/corebox/pkg/base/slicesx"
+	"github.com/corebox-os/corebox/pkg/base/lists"
 	"github.com/corebox-os/corebox/pkg/box/datarecord"
 	"github.com/corebox-os/corebox/pkg/cluster/authority"
 	"github.com/corebox-os/corebox/pkg/cluster/events"
@@ -158,7 +158,7 @@ func (r Runner) restoreEntries(ctx context.Context, entries []savedcluster.Entry
 		return err
 	}
 	for _, batch := range batches {
-		writes := slicesx.Map(batch, func(e savedcluster.Entry) keyspace.Write { return keyspace.Key[[]byte](e.Key).Put(e.Value) })
+		writes := lists.Map(batch, func(e savedcluster.Entry) keyspace.Write { return keyspace.Key[[]byte](e.Key).Put(e.Value) })
 		if err := keyspace.Commit(ctx, r.Status.Store, nil, writes...); err != nil {
 			return err
 		}

@@ -11,7 +11,7 @@ import (
 	"github.com/corebox-os/corebox/pkg/app/client/plan"
 	"github.com/corebox-os/corebox/pkg/app/store/records"
 	"github.com/corebox-os/corebox/pkg/base/clock"
-	"github.com/corebox-os/corebox/pkg/base/slicesx"
+	"github.com/corebox-os/corebox/pkg/base/lists"
 	"github.com/corebox-os/corebox/pkg/cluster/keyspace"
 	"github.com/corebox-os/corebox/pkg/cluster/registry"
 	"github.com/corebox-os/corebox/pkg/control/rollout"
@@ -63,7 +63,7 @@ func (r Runner) repair(ctx context.Context, name string, limit time.Duration, no
 		if len(failures) == 0 {
 			return nil
 		}
-		lines := slicesx.Map(failures, error.Error)
+		lines := lists.Map(failures, error.Error)
 		return errcode.Of(failures[0]).Mark(plan.Listing("not all of "+r.groups().Words.Subject(name)+" runs", slices.Sorted(slices.Values(lines))))
 	}
 }

@@ -9,7 +9,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/corebox-os/corebox/pkg/base/slicesx"
+	"github.com/corebox-os/corebox/pkg/base/lists"
 	"github.com/corebox-os/corebox/pkg/box/datarecord"
 	"github.com/corebox-os/corebox/pkg/cluster/registry"
 	"github.com/corebox-os/corebox/pkg/control/rollout"
@@ -111,7 +111,7 @@ func (n Node) Addresses() []netip.Addr {
 
 // Group returns the zero value for an unknown name.
 func (f Facts) Group(name string) Group {
-	return slicesx.First(f.Groups, func(g Group) bool { return g.Name == name })
+	return lists.First(f.Groups, func(g Group) bool { return g.Name == name })
 }
 
 // On returns the services that a node has, or is to have.

@@ -8,8 +8,8 @@ import (
 	"github.com/dustin/go-humanize/english"
 
 	"github.com/corebox-os/corebox/pkg/app/neighbours"
+	"github.com/corebox-os/corebox/pkg/base/lists"
 	"github.com/corebox-os/corebox/pkg/base/size"
-	"github.com/corebox-os/corebox/pkg/base/slicesx"
 	"github.com/corebox-os/corebox/pkg/cluster/registry"
 	"github.com/corebox-os/corebox/pkg/model/project"
 )
@@ -142,7 +142,7 @@ func (f Facts) needs() []neighbours.Need {
 // sets divides the applications on Old, and those that an earlier command has begun to move with them. In a set, servers come first.
 func (f Facts) sets(needs []neighbours.Need) (all [][]string) {
 	for _, moves := range f.Journal.Moves {
-		set := slicesx.Map(moves, func(m Move) string { return m.Application })
+		set := lists.Map(moves, func(m Move) string { return m.Application })
 		all = append(all, set)
 	}
 	setOf := func(name string) int {
@@ -204,7 +204,7 @@ func (f Facts) pausesOf(g Group, needs []neighbours.Need, moves bool) (names []s
 
 // begunMove returns what the journal has for an application.
 func (f Facts) begunMove(application string) (_ Move, isBegun bool) {
-	return slicesx.Find(slices.Concat(f.Journal.Moves...), func(m Move) bool { return m.Application == application })
+	return lists.Find(slices.Concat(f.Journal.Moves...), func(m Move) bool { return m.Application == application })
 }
 
 // tiesOf describes the needs between a set and containers that cannot move.

@@ -9,7 +9,7 @@ import (
 
 	"github.com/corebox-os/corebox/pkg/app/client/plan"
 	"github.com/corebox-os/corebox/pkg/base/cron"
-	"github.com/corebox-os/corebox/pkg/base/slicesx"
+	"github.com/corebox-os/corebox/pkg/base/lists"
 	"github.com/corebox-os/corebox/pkg/model/advice"
 	"github.com/corebox-os/corebox/pkg/model/project"
 )
@@ -74,7 +74,7 @@ func ToBackUp(services []project.Service) (names []string, isNeeded bool) {
 
 // Find returns nil for a group that has not had its turn.
 func (r Report) Find(name string) *Result {
-	return slicesx.First(r, func(g *Result) bool { return g.Name == name })
+	return lists.First(r, func(g *Result) bool { return g.Name == name })
 }
 
 // Awaited returns a group that a step needs and that has failed to come back, or "".

@@ -10,8 +10,8 @@ import (
 	"strings"
 	"time"
 
+	"github.com/corebox-os/corebox/pkg/base/lists"
 	"github.com/corebox-os/corebox/pkg/base/openssh"
-	"github.com/corebox-os/corebox/pkg/base/slicesx"
 	"github.com/corebox-os/corebox/pkg/cluster/local"
 	"github.com/corebox-os/corebox/pkg/cluster/registry"
 )
@@ -77,7 +77,7 @@ func Guess(addresses []string, host string) string {
 
 // Of returns the login that leads to a node.
 func (all Logins) Of(n registry.Node) (Login, bool) {
-	return slicesx.Find(all, func(l Login) bool {
+	return lists.Find(all, func(l Login) bool {
 		return l.Failure == nil && (l.Node.ID == n.ID || slices.Contains(n.FormerIDs, l.Node.ID))
 	})
 }

@@ -19,7 +19,7 @@ import (
 
 	"github.com/corebox-os/corebox/pkg/app/store/records"
 	"github.com/corebox-os/corebox/pkg/base/clock"
-	"github.com/corebox-os/corebox/pkg/base/slicesx"
+	"github.com/corebox-os/corebox/pkg/base/lists"
 	"github.com/corebox-os/corebox/pkg/cluster/keyspace"
 	"github.com/corebox-os/corebox/pkg/cluster/mirror"
 	"github.com/corebox-os/corebox/pkg/cluster/registry"
@@ -70,7 +70,7 @@ func (f *follower) read(ctx context.Context) (reading, error) {
 
 // about returns the progress with a turn as its Turn, if it has that.
 func (r reading) about(turn rollout.Turn) (_ rollout.Progress, has bool) {
-	return slicesx.Find(r.ByTurn(), func(p rollout.Progress) bool { return p.Turn.ID == turn.ID })
+	return lists.Find(r.ByTurn(), func(p rollout.Progress) bool { return p.Turn.ID == turn.ID })
 }
 
 func (r reading) has(turn rollout.Turn) bool {

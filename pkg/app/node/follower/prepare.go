@@ -13,7 +13,7 @@ import (
 
 	"github.com/corebox-os/corebox/pkg/app/store/groupconfig"
 	"github.com/corebox-os/corebox/pkg/app/supply"
-	"github.com/corebox-os/corebox/pkg/base/slicesx"
+	"github.com/corebox-os/corebox/pkg/base/lists"
 	"github.com/corebox-os/corebox/pkg/box/projectdir"
 	"github.com/corebox-os/corebox/pkg/control/rollout"
 	"github.com/corebox-os/corebox/pkg/model/errcode"
@@ -221,7 +221,7 @@ func (p *preparation) config(a project.Assignment) []byte {
 	config := groupconfig.New()
 	text, _ := json.Marshal(a) // no field can fail
 	config.Add(project.AssignmentPath(p.Group), 0o644, "inline", string(text)+"\n")
-	services := slicesx.Map(a.Services, func(s project.Assigned) project.Service { return p.services[s.DefinitionID] })
+	services := lists.Map(a.Services, func(s project.Assigned) project.Service { return p.services[s.DefinitionID] })
 	addStandbys(config, p.Group, services)
 	addTimers(config, p.Group, services)
 	return config.Encode()

@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"github.com/corebox-os/corebox/pkg/app/store/records"
-	"github.com/corebox-os/corebox/pkg/base/slicesx"
+	"github.com/corebox-os/corebox/pkg/base/lists"
 	"github.com/corebox-os/corebox/pkg/cluster/keyspace"
 	"github.com/corebox-os/corebox/pkg/model/project"
 )
@@ -28,7 +28,7 @@ func (p *proxy) followSites(ctx context.Context, sites []site) {
 		p.earlier = visitsIn(reports, p.Node)
 		p.warned = reports[p.Node]
 	}
-	routes := slicesx.FlatMap(sites, site.routes)
+	routes := lists.FlatMap(sites, site.routes)
 	p.Visitor.follow(routes, p.earlier)
 	maps.DeleteFunc(p.earlier, func(host string, _ project.Visit) bool {
 		return !slices.ContainsFunc(routes, func(s site) bool { return s.Name() == host })

@@ -9,7 +9,7 @@ import (
 	"github.com/moby/moby/api/types/container"
 
 	"github.com/corebox-os/corebox/pkg/base/drainer"
-	"github.com/corebox-os/corebox/pkg/base/slicesx"
+	"github.com/corebox-os/corebox/pkg/base/lists"
 	"github.com/corebox-os/corebox/pkg/box/projectdir"
 	"github.com/corebox-os/corebox/pkg/model/project"
 	"github.com/corebox-os/corebox/pkg/model/service"
@@ -23,7 +23,7 @@ func (n Node) Containers(ctx context.Context, name string) ([]string, error) {
 		return nil, err
 	}
 	found, err := choose(all, name)
-	names := slicesx.Map(found, nameOf)
+	names := lists.Map(found, nameOf)
 	return names, err
 }
 

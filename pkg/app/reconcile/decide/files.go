@@ -6,8 +6,8 @@ import (
 
 	"github.com/corebox-os/corebox/pkg/app/reconcile/spec"
 	"github.com/corebox-os/corebox/pkg/app/reconcile/state"
+	"github.com/corebox-os/corebox/pkg/base/lists"
 	"github.com/corebox-os/corebox/pkg/base/series"
-	"github.com/corebox-os/corebox/pkg/base/slicesx"
 	"github.com/corebox-os/corebox/pkg/model/project"
 )
 
@@ -139,5 +139,5 @@ func (g *fileGuard) noteCeded() {
 
 func describeFiles(names []string) string {
 	const most = 3
-	return series.Brief(slicesx.Map(names, spec.DescribeShipped), most, ", ")
+	return series.Brief(lists.Map(names, spec.DescribeShipped), most, ", ")
 }

@@ -7,7 +7,7 @@ import (
 	"github.com/corebox-os/corebox/pkg/app/reconcile/spec"
 	"github.com/corebox-os/corebox/pkg/app/reconcile/state"
 	"github.com/corebox-os/corebox/pkg/base/hostnet"
-	"github.com/corebox-os/corebox/pkg/base/slicesx"
+	"github.com/corebox-os/corebox/pkg/base/lists"
 )
 
 func attached(containers state.Containers, n state.Network) state.Containers {
@@ -34,7 +34,7 @@ type networkPlanner struct {
 }
 
 func (p *networkPlanner) network(name string) (state.Network, bool) {
-	return slicesx.Find(p.facts.Networks, func(n state.Network) bool { return n.Name == name })
+	return lists.Find(p.facts.Networks, func(n state.Network) bool { return n.Name == name })
 }
 
 // guestsOn returns the names of the containers on a network that are not the group's services. A container

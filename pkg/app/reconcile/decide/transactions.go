@@ -9,7 +9,7 @@ import (
 	"github.com/corebox-os/corebox/pkg/app/reconcile/health"
 	"github.com/corebox-os/corebox/pkg/app/reconcile/spec"
 	"github.com/corebox-os/corebox/pkg/app/reconcile/state"
-	"github.com/corebox-os/corebox/pkg/base/slicesx"
+	"github.com/corebox-os/corebox/pkg/base/lists"
 	"github.com/corebox-os/corebox/pkg/model/project"
 )
 
@@ -126,7 +126,7 @@ func (p *transactionPlanner) rollBack(except []state.Exchange) {
 	} else {
 		p.record.Transaction.Step = state.RollingBack
 	}
-	places := slicesx.Map(t.Paths, func(name string) spec.MountedPlace { return spec.MountedPlace{Path: name} })
+	places := lists.Map(t.Paths, func(name string) spec.MountedPlace { return spec.MountedPlace{Path: name} })
 	var doomed state.Containers
 	own := slices.Concat(p.containers.remaining, p.facts.Others.Where(p.containers.isOwn))
 	users := usersOf(own, places)

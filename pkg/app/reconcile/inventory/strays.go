@@ -17,7 +17,7 @@ import (
 	"github.com/corebox-os/corebox/pkg/app/reconcile/state"
 	"github.com/corebox-os/corebox/pkg/app/runs"
 	"github.com/corebox-os/corebox/pkg/base/atomicfile"
-	"github.com/corebox-os/corebox/pkg/base/slicesx"
+	"github.com/corebox-os/corebox/pkg/base/lists"
 	"github.com/corebox-os/corebox/pkg/box/projectdir"
 	"github.com/corebox-os/corebox/pkg/model/project"
 )
@@ -46,7 +46,7 @@ func StraysOf(c *state.Container, nextTargets []string, isThorough bool) Strays 
 // Keep returns the directory that has the strays of a stopped container from now on, or "" if there are none. It may be repeated.
 func (s Strays) Keep(ctx context.Context, l projectdir.Local, inspected container.InspectResponse) (string, error) {
 	files := containerfs.Of(inspected, s.container.Mounts)
-	targets := slicesx.Map(s.newTargets, files.Resolve)
+	targets := lists.Map(s.newTargets, files.Resolve)
 	isAtTarget := func(name string) bool {
 		return slices.ContainsFunc(targets, func(target string) bool { return spec.Overlap(target, name) })
 	}

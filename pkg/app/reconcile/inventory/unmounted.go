@@ -14,7 +14,7 @@ import (
 	"github.com/corebox-os/corebox/pkg/app/backup/containerfs"
 	"github.com/corebox-os/corebox/pkg/app/backup/dbfile"
 	"github.com/corebox-os/corebox/pkg/app/reconcile/spec"
-	"github.com/corebox-os/corebox/pkg/base/slicesx"
+	"github.com/corebox-os/corebox/pkg/base/lists"
 	"github.com/corebox-os/corebox/pkg/model/project"
 )
 
@@ -60,7 +60,7 @@ type unmounted struct {
 func findUnmounted(ctx context.Context, files containerfs.FS, mounts []spec.MountedPlace) (found []unmounted, isPartial bool) {
 	ctx, cancel := context.WithTimeout(ctx, walkTime)
 	defer cancel()
-	targets := slicesx.Map(mounts, func(m spec.MountedPlace) string { return files.Resolve(m.Target) })
+	targets := lists.Map(mounts, func(m spec.MountedPlace) string { return files.Resolve(m.Target) })
 	byPath := map[string]unmounted{}
 	files.Walk(ctx, mayHaveData, func(name string, info fs.FileInfo) {
 		if !mayBeData(name, info, targets) {

@@ -28,7 +28,7 @@ import (
 	"github.com/corebox-os/corebox/pkg/app/reconcile/state"
 	"github.com/corebox-os/corebox/pkg/app/space"
 	"github.com/corebox-os/corebox/pkg/base/hostnet"
-	"github.com/corebox-os/corebox/pkg/base/slicesx"
+	"github.com/corebox-os/corebox/pkg/base/lists"
 	"github.com/corebox-os/corebox/pkg/box/datarecord"
 	"github.com/corebox-os/corebox/pkg/box/hostpath"
 	"github.com/corebox-os/corebox/pkg/box/hostport"
@@ -257,7 +257,7 @@ func Exists(name string) bool {
 // inspectNode looks for the paths, interfaces and ports that the services need.
 func (v observation) inspectNode() {
 	v.Paths, v.Interfaces, v.BusyPorts = map[string]state.Path{}, map[string]bool{}, map[spec.Port]bool{}
-	paths := slicesx.Map(v.Journal.Swaps, func(s state.Swap) string { return s.Staged })
+	paths := lists.Map(v.Journal.Swaps, func(s state.Swap) string { return s.Staged })
 	listeners := map[string]map[uint16][]netip.Addr{} // by protocol
 	for _, s := range v.Services {
 		paths = append(paths, s.Devices...)

@@ -7,7 +7,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/corebox-os/corebox/pkg/base/slicesx"
+	"github.com/corebox-os/corebox/pkg/base/lists"
 	"github.com/corebox-os/corebox/pkg/model/project"
 )
 
@@ -81,7 +81,7 @@ const (
 
 // MountAt returns the mount with a target.
 func (s Service) MountAt(target string) (Mount, bool) {
-	return slicesx.Find(s.Mounts, func(m Mount) bool { return m.Target == target })
+	return lists.Find(s.Mounts, func(m Mount) bool { return m.Target == target })
 }
 
 // ReachesEngine reports whether a service has the engine's socket. A read-only mount of a socket does not prevent its use.

@@ -14,7 +14,7 @@ import (
 
 	"github.com/corebox-os/corebox/pkg/app/reconcile/spec"
 	"github.com/corebox-os/corebox/pkg/base/hostnet"
-	"github.com/corebox-os/corebox/pkg/base/slicesx"
+	"github.com/corebox-os/corebox/pkg/base/lists"
 	"github.com/corebox-os/corebox/pkg/box/datarecord"
 	"github.com/corebox-os/corebox/pkg/box/projectdir"
 	"github.com/corebox-os/corebox/pkg/model/condition"
@@ -234,7 +234,7 @@ type Containers []*Container
 
 // Where returns the containers that match.
 func (all Containers) Where(matches func(*Container) bool) (some Containers) {
-	return slicesx.Filter(all, matches)
+	return lists.Filter(all, matches)
 }
 
 // Of returns the containers of a service.
@@ -249,7 +249,7 @@ func (all Containers) Active() Containers {
 
 // Find takes the beginning of an ID, and returns nil if there is no such container.
 func (all Containers) Find(id string) *Container {
-	return slicesx.First(all, func(c *Container) bool { return strings.HasPrefix(c.ID, id) })
+	return lists.First(all, func(c *Container) bool { return strings.HasPrefix(c.ID, id) })
 }
 
 // A Handover is a replacement of a container that is under way.

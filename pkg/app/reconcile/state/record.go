@@ -15,7 +15,7 @@ import (
 	"github.com/moby/moby/api/types/mount"
 
 	"github.com/corebox-os/corebox/pkg/app/reconcile/spec"
-	"github.com/corebox-os/corebox/pkg/base/slicesx"
+	"github.com/corebox-os/corebox/pkg/base/lists"
 	"github.com/corebox-os/corebox/pkg/box/datarecord"
 	"github.com/corebox-os/corebox/pkg/model/codec"
 )
@@ -119,7 +119,7 @@ type Volumes map[string][]mount.Mount
 
 // At returns "" if that container never had a volume at the target.
 func (v Volumes) At(number, target string) string {
-	return slicesx.First(v[number], func(m mount.Mount) bool { return path.Clean(m.Target) == target }).Source
+	return lists.First(v[number], func(m mount.Mount) bool { return path.Clean(m.Target) == target }).Source
 }
 
 // With returns a copy in which a container has a volume.

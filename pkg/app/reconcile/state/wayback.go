@@ -6,7 +6,7 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/corebox-os/corebox/pkg/base/slicesx"
+	"github.com/corebox-os/corebox/pkg/base/lists"
 )
 
 // A WayBack says what the rollback of a savepoint has done besides bringing the earlier files back.
@@ -40,7 +40,7 @@ func FilesOf(paths []string) Files {
 
 // String returns a list such as `"/srv/a", "/srv/b" and 3 more`.
 func (f Files) String() string {
-	quoted := slicesx.Map(f.Paths, strconv.Quote)
+	quoted := lists.Map(f.Paths, strconv.Quote)
 	list := strings.Join(quoted, ", ")
 	if more := f.Count - len(f.Paths); more > 0 {
 		return fmt.Sprintf("%s and %d more", list, more)

@@ -16,7 +16,7 @@ import (
 	"github.com/corebox-os/corebox/pkg/app/backup/transfer"
 	"github.com/corebox-os/corebox/pkg/app/store/blobstore"
 	"github.com/corebox-os/corebox/pkg/app/store/records"
-	"github.com/corebox-os/corebox/pkg/base/slicesx"
+	"github.com/corebox-os/corebox/pkg/base/lists"
 	"github.com/corebox-os/corebox/pkg/cluster/local"
 	"github.com/corebox-os/corebox/pkg/control/keys"
 	"github.com/corebox-os/corebox/pkg/model/project"
@@ -104,7 +104,7 @@ func (d *Server) copyImage(ctx context.Context, group, key string) error {
 	if err != nil {
 		return err
 	}
-	services := slicesx.Map(m.Services, func(e project.Entry) project.Service { return d.service(ctx, group, e.DefinitionID) })
+	services := lists.Map(m.Services, func(e project.Entry) project.Service { return d.service(ctx, group, e.DefinitionID) })
 	images := savedcluster.PulledImages(services...)
 	at := slices.IndexFunc(images, func(i project.Image) bool { return savedcluster.ImageKey(group, i) == key })
 	if at < 0 {

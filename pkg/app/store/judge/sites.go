@@ -3,7 +3,7 @@ package judge
 import (
 	"slices"
 
-	"github.com/corebox-os/corebox/pkg/base/slicesx"
+	"github.com/corebox-os/corebox/pkg/base/lists"
 	"github.com/corebox-os/corebox/pkg/control/rollout"
 	"github.com/corebox-os/corebox/pkg/model/finding"
 	"github.com/corebox-os/corebox/pkg/model/project"
@@ -58,7 +58,7 @@ func Sites(groups []rollout.Status, reports map[string]map[string]project.Certif
 			if route.IsUnchecked || slices.Contains(g.Goal().Stopped, route.Service) {
 				continue
 			}
-			seen := slicesx.Map(proxies, func(m rollout.Member) project.Certificate { return reports[m.Node][route.Name()] })
+			seen := lists.Map(proxies, func(m rollout.Member) project.Certificate { return reports[m.Node][route.Name()] })
 			if !isFollowed[route.Host] {
 				all = append(all, reportedWay(g, route, seen)...)
 			}

@@ -5,7 +5,7 @@ import (
 	"fmt"
 	"slices"
 
-	"github.com/corebox-os/corebox/pkg/base/slicesx"
+	"github.com/corebox-os/corebox/pkg/base/lists"
 	"github.com/corebox-os/corebox/pkg/cluster/registry"
 	"github.com/corebox-os/corebox/pkg/model/project"
 )
@@ -57,7 +57,7 @@ func needs(s, other project.Service) bool {
 
 // earlier returns the zero value for a new service.
 func (p Request) earlier(name string) Earlier {
-	return slicesx.First(p.Before, func(old Earlier) bool { return old.Name == name })
+	return lists.First(p.Before, func(old Earlier) bool { return old.Name == name })
 }
 
 // besideEarlierData narrows the nodes for new data to the node that has all the project's other data, if there is such a

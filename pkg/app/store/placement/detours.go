@@ -5,7 +5,7 @@ import (
 	"maps"
 	"slices"
 
-	"github.com/corebox-os/corebox/pkg/base/slicesx"
+	"github.com/corebox-os/corebox/pkg/base/lists"
 	"github.com/corebox-os/corebox/pkg/cluster/registry"
 	"github.com/corebox-os/corebox/pkg/model/privateport"
 	"github.com/corebox-os/corebox/pkg/model/project"
@@ -17,7 +17,7 @@ const firstDetour, detours = 28000, 2000
 // Detours returns the renumbered private ports that the project lacks. It comes after Place, and takes the claims of other groups by node.
 // A port keeps a detour that it has had, so that the end of another group restarts nothing.
 func (p Request) Detours(taken map[string][]string) (needed []privateport.Detour) {
-	had := slicesx.FlatMap(p.Running, project.Service.Detours)
+	had := lists.FlatMap(p.Running, project.Service.Detours)
 	used := slices.Concat(slices.Collect(maps.Values(taken))...)
 	for _, s := range slices.Concat(p.Services, p.Running) {
 		used = append(used, s.Claims...)

@@ -10,7 +10,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/corebox-os/corebox/pkg/base/slicesx"
+	"github.com/corebox-os/corebox/pkg/base/lists"
 	"github.com/corebox-os/corebox/pkg/cluster/registry"
 	"github.com/corebox-os/corebox/pkg/control/rollout"
 	"github.com/corebox-os/corebox/pkg/model/advice"
@@ -54,7 +54,7 @@ func asDataNode(n registry.Node) project.DataNode {
 }
 
 func namesOf(nodes []registry.Node) (names []string) {
-	return slicesx.Map(nodes, func(n registry.Node) string { return n.Name })
+	return lists.Map(nodes, func(n registry.Node) string { return n.Name })
 }
 
 func (p Request) index(service string) int {

@@ -4,7 +4,7 @@ import (
 	"maps"
 	"slices"
 
-	"github.com/corebox-os/corebox/pkg/base/slicesx"
+	"github.com/corebox-os/corebox/pkg/base/lists"
 	"github.com/corebox-os/corebox/pkg/cluster/registry"
 	"github.com/corebox-os/corebox/pkg/control/rollout"
 	"github.com/corebox-os/corebox/pkg/model/project"
@@ -60,5 +60,5 @@ func NodesOfServices(r rollout.Revision, nodes []registry.Entry) map[string][]st
 
 // DataNodeIn returns the node that has a service's data in a revision, or the zero value.
 func DataNodeIn(r rollout.Revision, service string) project.DataNode {
-	return slicesx.First(r.Services, func(p project.Placement) bool { return p.Name == service }).DataNode
+	return lists.First(r.Services, func(p project.Placement) bool { return p.Name == service }).DataNode
 }

@@ -16,7 +16,7 @@ import (
 	"strings"
 
 	"github.com/corebox-os/corebox/pkg/base/atomicfile"
-	"github.com/corebox-os/corebox/pkg/base/slicesx"
+	"github.com/corebox-os/corebox/pkg/base/lists"
 	"github.com/corebox-os/corebox/pkg/kubernetes/internal/download"
 	"github.com/corebox-os/corebox/pkg/kubernetes/internal/manifest"
 	"github.com/corebox-os/corebox/pkg/kubernetes/internal/plan"
@@ -220,7 +220,7 @@ func controlPlanePrograms() []string {
 
 // prune removes the programs and images of all versions but some.
 func prune(ctx context.Context, keep ...plan.Version) error {
-	needed := slicesx.FlatMap(keep, func(v plan.Version) []string { return strings.Fields(readText(versionDir(v) + "/" + imagesName)) })
+	needed := lists.FlatMap(keep, func(v plan.Version) []string { return strings.Fields(readText(versionDir(v) + "/" + imagesName)) })
 	dirs, err := filepath.Glob(programsDir + "/v1.*")
 	if err != nil {
 		return err

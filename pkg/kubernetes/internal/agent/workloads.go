@@ -11,7 +11,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/corebox-os/corebox/pkg/base/slicesx"
+	"github.com/corebox-os/corebox/pkg/base/lists"
 	"github.com/corebox-os/corebox/pkg/kubernetes/internal/plan"
 )
 
@@ -142,7 +142,7 @@ func (r *round) checkPodsReported(ctx context.Context, get getter) error {
 	if r.podsReported {
 		return nil
 	}
-	apps := slicesx.Map(r.cluster.Spec.Workloads(), func(w plan.Workload) string { return w.App })
+	apps := lists.Map(r.cluster.Spec.Workloads(), func(w plan.Workload) string { return w.App })
 	// A kubelet may list only the pods of its own node.
 	query := url.Values{"fieldSelector": {"spec.nodeName=" + r.self.Name}, "labelSelector": {"k8s-app in (" + strings.Join(apps, ",") + ")"}}
 	text, err := get(ctx, "/api/v1/pods?"+query.Encode())

@@ -16,7 +16,7 @@ import (
 
 	"github.com/corebox-os/corebox/pkg/app/client/catalog"
 	"github.com/corebox-os/corebox/pkg/app/store/records"
-	"github.com/corebox-os/corebox/pkg/base/slicesx"
+	"github.com/corebox-os/corebox/pkg/base/lists"
 	"github.com/corebox-os/corebox/pkg/cluster/registry"
 	"github.com/corebox-os/corebox/pkg/control/rollout"
 	"github.com/corebox-os/corebox/pkg/kubernetes/internal/download"
@@ -131,7 +131,7 @@ func (o Operator) settle(ctx context.Context, done func(plan.Cluster) bool) erro
 }
 
 func (o Operator) sayReady(c plan.Cluster) {
-	ready := slicesx.Count(c.Members, func(m plan.Member) bool { return m.Active && m.Ready })
+	ready := lists.Count(c.Members, func(m plan.Member) bool { return m.Active && m.Ready })
 	o.Say(fmt.Sprintf("Kubernetes %s: %d of %d nodes are Ready", c.Spec.Version, ready, len(c.Members)))
 }
 

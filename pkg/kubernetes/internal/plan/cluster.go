@@ -10,7 +10,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/corebox-os/corebox/pkg/base/slicesx"
+	"github.com/corebox-os/corebox/pkg/base/lists"
 )
 
 // Label is the key of the node label whose value is a Role. The group of these nodes has the same name.
@@ -180,7 +180,7 @@ func (c Cluster) Member(name string) (Member, bool) {
 }
 
 func (c Cluster) first(matches func(Member) bool) (Member, bool) {
-	return slicesx.Find(c.Members, matches)
+	return lists.Find(c.Members, matches)
 }
 
 // staying returns the cluster without the members that leave.

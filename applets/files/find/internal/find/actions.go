@@ -9,7 +9,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"github.com/corebox-os/corebox/pkg/base/slicesx"
+	"github.com/corebox-os/corebox/pkg/base/lists"
 	"github.com/corebox-os/corebox/pkg/tools/batch"
 	"github.com/corebox-os/corebox/pkg/tools/tree"
 )
@@ -65,7 +65,7 @@ func (p *parser) executes(inDirectory, asks bool) primary {
 			if inDirectory {
 				shown = "./" + name(f)
 			}
-			argv := slicesx.Map(command, func(word string) string { return strings.ReplaceAll(word, "{}", shown) })
+			argv := lists.Map(command, func(word string) string { return strings.ReplaceAll(word, "{}", shown) })
 			if asks && !p.Ask("run %s", strings.Join(argv, " ")) {
 				return false
 			}

@@ -8,7 +8,7 @@ import (
 
 	"github.com/miekg/dns"
 
-	"github.com/corebox-os/corebox/pkg/base/slicesx"
+	"github.com/corebox-os/corebox/pkg/base/lists"
 )
 
 // A Format says which parts of an answer dig writes.
@@ -41,7 +41,7 @@ func (f Format) Write(w io.Writer, a *Answer) {
 		writeHeader(w, a)
 	}
 	if f.Question {
-		lines := slicesx.Map(a.Question, func(q dns.Question) string { return ";" + questionRow(q) })
+		lines := lists.Map(a.Question, func(q dns.Question) string { return ";" + questionRow(q) })
 		f.section(w, "QUESTION", lines)
 	}
 	for _, s := range []struct {

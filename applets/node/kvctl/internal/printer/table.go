@@ -4,7 +4,7 @@ import (
 	"io"
 	"strings"
 
-	"github.com/corebox-os/corebox/pkg/base/slicesx"
+	"github.com/corebox-os/corebox/pkg/base/lists"
 	"github.com/corebox-os/corebox/pkg/base/terminal"
 )
 
@@ -67,6 +67,6 @@ func (p *Printer) table(rows [][]string) {
 }
 
 func (p *Printer) border(left, middle, right string, widths []int) {
-	columns := slicesx.Map(widths, func(width int) string { return strings.Repeat("─", width+2) })
+	columns := lists.Map(widths, func(width int) string { return strings.Repeat("─", width+2) })
 	io.WriteString(p.Out, left+strings.Join(columns, middle)+right+"\n")
 }

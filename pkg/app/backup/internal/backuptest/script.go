@@ -13,7 +13,7 @@ import (
 	"github.com/moby/moby/client"
 
 	"github.com/corebox-os/corebox/pkg/app/backup/internal/repository"
-	"github.com/corebox-os/corebox/pkg/base/slicesx"
+	"github.com/corebox-os/corebox/pkg/base/lists"
 )
 
 // A Result is how a run of restic ends.
@@ -61,7 +61,7 @@ func NewScripted(t *testing.T, respond func(command, hostname string) Result) (*
 
 // Verbs returns the first word of each command.
 func (s *Script) Verbs() string {
-	verbs := slicesx.Map(s.Commands, func(command string) string { return strings.Fields(command)[0] })
+	verbs := lists.Map(s.Commands, func(command string) string { return strings.Fields(command)[0] })
 	return strings.Join(verbs, " ")
 }
 

@@ -22,7 +22,7 @@ import (
 	"github.com/corebox-os/corebox/pkg/app/backup/savedcluster"
 	"github.com/corebox-os/corebox/pkg/app/backup/transfer"
 	"github.com/corebox-os/corebox/pkg/app/reconcile/observe"
-	"github.com/corebox-os/corebox/pkg/base/slicesx"
+	"github.com/corebox-os/corebox/pkg/base/lists"
 	"github.com/corebox-os/corebox/pkg/model/errcode"
 	"github.com/corebox-os/corebox/pkg/model/project"
 )
@@ -157,7 +157,7 @@ func (b *clusterBackup) upload(ctx context.Context, dir string) (transfer.Snapsh
 	} else {
 		args = append(args, "--force")
 	}
-	mounts := slicesx.Map(s.Paths, func(name string) mount.Mount { return operation.Bind(filepath.Join(dir, name), name, true) })
+	mounts := lists.Map(s.Paths, func(name string) mount.Mount { return operation.Bind(filepath.Join(dir, name), name, true) })
 	summary, err := b.repo.BackUp(ctx, repository.Run{Args: append(args, s.Paths...), Mounts: mounts}, b.ownDisks())
 	s.ID = summary.ID
 	if errors.Is(err, restic.ErrIncomplete) && summary.ID != "" {

@@ -15,7 +15,7 @@ import (
 	"github.com/corebox-os/corebox/pkg/app/reconcile/observe"
 	"github.com/corebox-os/corebox/pkg/app/reconcile/spec"
 	"github.com/corebox-os/corebox/pkg/app/reconcile/state"
-	"github.com/corebox-os/corebox/pkg/base/slicesx"
+	"github.com/corebox-os/corebox/pkg/base/lists"
 	"github.com/corebox-os/corebox/pkg/model/project"
 )
 
@@ -222,7 +222,7 @@ func WritableDirs(s spec.Service, isDump bool) (targets []string) {
 
 // isWritable reports whether a container can write to a directory. A container that has a directory of the system is trusted.
 func isWritable(f *state.Facts, dir string) bool {
-	mounts := slicesx.FlatMap(slices.Concat(f.Containers, f.Others), func(c *state.Container) []spec.MountedPlace { return c.Mounts })
+	mounts := lists.FlatMap(slices.Concat(f.Containers, f.Others), func(c *state.Container) []spec.MountedPlace { return c.Mounts })
 	for _, d := range f.Record.Data {
 		if d.SettledIn == "" { // the service is still on the node, but may have no container now
 			mounts = append(mounts, d.Places...)

@@ -22,7 +22,7 @@ import (
 	"github.com/corebox-os/corebox/pkg/app/reconcile/observe"
 	"github.com/corebox-os/corebox/pkg/app/reconcile/spec"
 	"github.com/corebox-os/corebox/pkg/app/reconcile/state"
-	"github.com/corebox-os/corebox/pkg/base/slicesx"
+	"github.com/corebox-os/corebox/pkg/base/lists"
 	"github.com/corebox-os/corebox/pkg/model/project"
 )
 
@@ -168,5 +168,5 @@ func (i *instance) runRestore(ctx context.Context, dump *os.File) error {
 
 // sourceOf returns "" for a target at which the instance has no files of the node.
 func (i *instance) sourceOf(target string) string {
-	return slicesx.First(i.container.Mounts, func(m spec.MountedPlace) bool { return m.Target == target }).Source
+	return lists.First(i.container.Mounts, func(m spec.MountedPlace) bool { return m.Target == target }).Source
 }

@@ -25,8 +25,8 @@ import (
 	"github.com/corebox-os/corebox/pkg/app/reconcile/observe"
 	"github.com/corebox-os/corebox/pkg/app/reconcile/spec"
 	"github.com/corebox-os/corebox/pkg/app/reconcile/state"
+	"github.com/corebox-os/corebox/pkg/base/lists"
 	"github.com/corebox-os/corebox/pkg/base/size"
-	"github.com/corebox-os/corebox/pkg/base/slicesx"
 	"github.com/corebox-os/corebox/pkg/disk/quota"
 )
 
@@ -236,5 +236,5 @@ func graft(ctx context.Context, outer, inner Arrival) error {
 }
 
 func RoomsFor(arrivals []Arrival) (dirs []string) {
-	return slicesx.Map(arrivals, func(a Arrival) string { return locate.RoomFor(a.Place.Path) })
+	return lists.Map(arrivals, func(a Arrival) string { return locate.RoomFor(a.Place.Path) })
 }

@@ -16,7 +16,7 @@ import (
 
 	"github.com/miekg/dns"
 
-	"github.com/corebox-os/corebox/pkg/base/slicesx"
+	"github.com/corebox-os/corebox/pkg/base/lists"
 )
 
 const (
@@ -62,7 +62,7 @@ func findResolvers(ctx context.Context, name string) (addresses []string) {
 	watcher := net.Resolver{PreferGo: true, Dial: func(_ context.Context, _, address string) (net.Conn, error) {
 		mu.Lock()
 		defer mu.Unlock()
-		addresses = slicesx.AppendNew(addresses, address)
+		addresses = lists.AppendNew(addresses, address)
 		return nil, errors.ErrUnsupported
 	}}
 	_, _ = watcher.LookupNS(ctx, name) // it fails at each

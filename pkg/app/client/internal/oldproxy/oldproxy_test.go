@@ -9,7 +9,7 @@ import (
 	"github.com/stretchr/testify/require"
 	"go.yaml.in/yaml/v3"
 
-	"github.com/corebox-os/corebox/pkg/base/slicesx"
+	"github.com/corebox-os/corebox/pkg/base/lists"
 )
 
 // container takes a line KEY=VALUE for each label and variable. ' stands for a backtick, and R. and M. for Traefik's routers and middlewares.
@@ -31,7 +31,7 @@ func (c Container) of(service string) Container {
 func guardsIn(routes []Route) (all []string) {
 	for _, r := range routes {
 		for _, g := range GuardsOf(r, routes) {
-			all = slicesx.AppendNew(all, fmt.Sprint([]string{"password", "filter", "condition", "unseen"}[g.Kind], " ", g.Name))
+			all = lists.AppendNew(all, fmt.Sprint([]string{"password", "filter", "condition", "unseen"}[g.Kind], " ", g.Name))
 		}
 	}
 	return all

@@ -6,7 +6,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/corebox-os/corebox/pkg/base/slicesx"
+	"github.com/corebox-os/corebox/pkg/base/lists"
 	"github.com/corebox-os/corebox/pkg/model/project"
 )
 
@@ -47,7 +47,7 @@ func Translate(routes []Route) (s Settings) {
 	}
 	for _, r := range redirects {
 		if len(served) > 0 && r.Redirect == served[0].Host {
-			s.Redirected = slicesx.AppendNew(s.Redirected, r.Host)
+			s.Redirected = lists.AppendNew(s.Redirected, r.Host)
 		} else {
 			s.omit("redirect of " + r.Host)
 		}
@@ -110,7 +110,7 @@ func (s *Settings) tidy(served, redirects []Route) {
 	}
 }
 
-func (s *Settings) omit(name string) { s.Omitted = slicesx.AppendNew(s.Omitted, name) }
+func (s *Settings) omit(name string) { s.Omitted = lists.AppendNew(s.Omitted, name) }
 
 // Lines returns the settings as YAML, indented for a service of a Compose file. It returns none without Sites.
 func (s Settings) Lines() []string {

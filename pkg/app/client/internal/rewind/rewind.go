@@ -7,7 +7,7 @@ import (
 	"maps"
 	"slices"
 
-	"github.com/corebox-os/corebox/pkg/base/slicesx"
+	"github.com/corebox-os/corebox/pkg/base/lists"
 	"github.com/corebox-os/corebox/pkg/model/project"
 )
 
@@ -22,7 +22,7 @@ type Services []Service
 
 // Find returns a service by its name.
 func (all Services) Find(name string) (Service, bool) {
-	return slicesx.Find(all, func(s Service) bool { return s.Name == name })
+	return lists.Find(all, func(s Service) bool { return s.Name == name })
 }
 
 // RunsLike reports whether two definitions make the same containers.
@@ -153,7 +153,7 @@ func (r Request) usedBy(name string) (names []string) {
 func (r Request) reaches(name string, matches func(string) bool) bool {
 	reached := []string{name}
 	for i := 0; i < len(reached); i++ {
-		reached = slicesx.AppendNew(reached, r.usedBy(reached[i])...)
+		reached = lists.AppendNew(reached, r.usedBy(reached[i])...)
 	}
 	return slices.ContainsFunc(reached, matches)
 }
