@@ -104,6 +104,13 @@ func (a *API) named(r *http.Request, do func(*engine.Container) error) error {
 	return do(c)
 }
 
+// onContainer is the handler of a request that first finds the container in its path.
+func (a *API) onContainer(handle func(http.ResponseWriter, *http.Request, *engine.Container) error) handler {
+	return func(w http.ResponseWriter, r *http.Request) error {
+		return a.named(r, func(c *engine.Container) error { return handle(w, r, c) })
+	}
+}
+
 // tell says what was done with a container, if nothing went wrong.
 func (a *API) tell(c *engine.Container, action events.Action, more map[string]string, err error) error {
 	if err == nil {
@@ -119,11 +126,20 @@ func (a *API) tellPrune(kind events.Type, freed uint64) {
 }
 
 func (a *API) done(w http.ResponseWriter, r *http.Request, do func(*engine.Container) error) error {
-	if err := a.named(r, do); err != nil {
-		return err
+	return noContent(w, a.named(r, do))
+}
+
+// noContent responds with status 204 unless the request has failed.
+func noContent(w http.ResponseWriter, err error) error {
+	if err == nil {
+		w.WriteHeader(http.StatusNoContent)
 	}
-	w.WriteHeader(http.StatusNoContent)
-	return nil
+	return err
+}
+
+// action is the handler of a request that has no parameters and gets no content.
+func (a *API) action(do func(*engine.Container) error) handler {
+	return func(w http.ResponseWriter, r *http.Request) error { return a.done(w, r, do) }
 }
 
 func (a *API) startContainer(w http.ResponseWriter, r *http.Request) error {
@@ -164,20 +180,15 @@ func signal(r *http.Request) (syscall.Signal, error) {
 	return signal, nil
 }
 
-func (a *API) stopContainer(w http.ResponseWriter, r *http.Request) error {
-	how, err := halt(r)
-	if err != nil {
-		return err
+// halting is the handler of a request that stops a container, with a signal and a timeout.
+func (a *API) halting(do func(*engine.Container, engine.Halt) error) handler {
+	return func(w http.ResponseWriter, r *http.Request) error {
+		how, err := halt(r)
+		if err != nil {
+			return err
+		}
+		return a.done(w, r, func(c *engine.Container) error { return do(c, how) })
 	}
-	return a.done(w, r, func(c *engine.Container) error { return a.Engine.Stop(c, how) })
-}
-
-func (a *API) restartContainer(w http.ResponseWriter, r *http.Request) error {
-	how, err := halt(r)
-	if err != nil {
-		return err
-	}
-	return a.done(w, r, func(c *engine.Container) error { return a.Engine.Restart(c, how) })
 }
 
 func (a *API) killContainer(w http.ResponseWriter, r *http.Request) error {
@@ -193,38 +204,32 @@ func (a *API) removeContainer(w http.ResponseWriter, r *http.Request) error {
 		return errdefs.ErrConflict.WithMessage("Conflict, cannot remove the default link name of the container")
 	}
 	if id := r.PathValue("name"); flag(r, "force") && slices.Contains(a.Engine.Unreadable(), id) {
-		if err := a.Engine.RemoveUnreadable(id); err != nil {
-			return err
-		}
-		w.WriteHeader(http.StatusNoContent)
-		return nil
+		return noContent(w, a.Engine.RemoveUnreadable(id))
 	}
 	return a.done(w, r, func(c *engine.Container) error {
 		return a.Engine.Remove(c, engine.Removal{Force: flag(r, "force"), Volumes: flag(r, "v")})
 	})
 }
 
-func (a *API) waitContainer(w http.ResponseWriter, r *http.Request) error {
-	return a.named(r, func(c *engine.Container) error {
-		condition := waitCondition(r)
-		if !slices.Contains([]container.WaitCondition{container.WaitConditionNotRunning, container.WaitConditionNextExit, container.WaitConditionRemoved}, condition) {
-			return invalid("invalid condition: %q", condition)
+func (a *API) waitContainer(w http.ResponseWriter, r *http.Request, c *engine.Container) error {
+	condition := waitCondition(r)
+	if !slices.Contains([]container.WaitCondition{container.WaitConditionNotRunning, container.WaitConditionNextExit, container.WaitConditionRemoved}, condition) {
+		return invalid("invalid condition: %q", condition)
+	}
+	since := c.Record().FinishedAt
+	w.Header().Set("Content-Type", "application/json")
+	if !older(r, 30) { // older clients take the header for the exit
+		w.WriteHeader(http.StatusOK)
+		if err := http.NewResponseController(w).Flush(); err != nil { // the client starts the container when it has seen this
+			return nil
 		}
-		since := c.Record().FinishedAt
-		w.Header().Set("Content-Type", "application/json")
-		if !older(r, 30) { // older clients take the header for the exit
-			w.WriteHeader(http.StatusOK)
-			if err := http.NewResponseController(w).Flush(); err != nil { // the client starts the container when it has seen this
-				return nil
-			}
-		}
-		code, err := a.Engine.WaitSince(r.Context(), c, condition, since)
-		answer := container.WaitResponse{StatusCode: int64(code)}
-		if err != nil {
-			answer.Error = &container.WaitExitError{Message: err.Error()}
-		}
-		return json.NewEncoder(w).Encode(answer)
-	})
+	}
+	code, err := a.Engine.WaitSince(r.Context(), c, condition, since)
+	answer := container.WaitResponse{StatusCode: int64(code)}
+	if err != nil {
+		answer.Error = &container.WaitExitError{Message: err.Error()}
+	}
+	return json.NewEncoder(w).Encode(answer)
 }
 
 func (a *API) listContainers(w http.ResponseWriter, r *http.Request) error {

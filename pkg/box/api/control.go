@@ -12,14 +12,6 @@ import (
 	"github.com/corebox-os/corebox/pkg/box/spec"
 )
 
-func (a *API) pauseContainer(w http.ResponseWriter, r *http.Request) error {
-	return a.done(w, r, a.Engine.Pause)
-}
-
-func (a *API) unpauseContainer(w http.ResponseWriter, r *http.Request) error {
-	return a.done(w, r, a.Engine.Unpause)
-}
-
 func (a *API) renameContainer(w http.ResponseWriter, r *http.Request) error {
 	if r.FormValue("name") == "" {
 		return invalid("Neither old nor new names may be empty")
@@ -50,14 +42,12 @@ func (a *API) updateContainer(w http.ResponseWriter, r *http.Request) error {
 	})
 }
 
-func (a *API) top(w http.ResponseWriter, r *http.Request) error {
-	return a.named(r, func(c *engine.Container) error {
-		top, err := a.Engine.Top(c, r.FormValue("ps_args"))
-		if a.tell(c, events.ActionTop, nil, err) != nil {
-			return err
-		}
-		return reply(w, http.StatusOK, top)
-	})
+func (a *API) top(w http.ResponseWriter, r *http.Request, c *engine.Container) error {
+	top, err := a.Engine.Top(c, r.FormValue("ps_args"))
+	if a.tell(c, events.ActionTop, nil, err) != nil {
+		return err
+	}
+	return reply(w, http.StatusOK, top)
 }
 
 // stats tells what a container uses, every second or once. Clients compute percentages from
@@ -123,9 +113,5 @@ func (a *API) removeLink(w http.ResponseWriter, r *http.Request) error {
 	if !flag(r, "link") {
 		return invalid("that is the name of a link: use --link, or the container's own name")
 	}
-	if err := a.Engine.Unlink(c, r.PathValue("link")); err != nil {
-		return err
-	}
-	w.WriteHeader(http.StatusNoContent)
-	return nil
+	return noContent(w, a.Engine.Unlink(c, r.PathValue("link")))
 }

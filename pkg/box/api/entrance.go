@@ -4,11 +4,7 @@ import "net/http"
 
 // applyEntrance is not Docker's. Package entrance describes it, and upgrades call it.
 func (a *API) applyEntrance(w http.ResponseWriter, r *http.Request) error {
-	if err := a.Engine.Networks.ApplyEntrance(r.FormValue("group")); err != nil {
-		return err
-	}
-	w.WriteHeader(http.StatusNoContent)
-	return nil
+	return noContent(w, a.Engine.Networks.ApplyEntrance(r.FormValue("group")))
 }
 
 // connections is not Docker's either.

@@ -89,19 +89,15 @@ func (a *API) putArchive(w http.ResponseWriter, r *http.Request) error {
 	})
 }
 
-func (a *API) export(w http.ResponseWriter, r *http.Request) error {
-	return a.named(r, func(c *engine.Container) error {
-		w.Header().Set("Content-Type", "application/x-tar")
-		return a.late(a.tell(c, events.ActionExport, nil, a.Engine.Export(c, w)), true)
-	})
+func (a *API) export(w http.ResponseWriter, r *http.Request, c *engine.Container) error {
+	w.Header().Set("Content-Type", "application/x-tar")
+	return a.late(a.tell(c, events.ActionExport, nil, a.Engine.Export(c, w)), true)
 }
 
-func (a *API) changes(w http.ResponseWriter, r *http.Request) error {
-	return a.named(r, func(c *engine.Container) error {
-		list, err := a.Engine.Changes(c)
-		if err != nil {
-			return err
-		}
-		return reply(w, http.StatusOK, list)
-	})
+func (a *API) changes(w http.ResponseWriter, r *http.Request, c *engine.Container) error {
+	list, err := a.Engine.Changes(c)
+	if err != nil {
+		return err
+	}
+	return reply(w, http.StatusOK, list)
 }

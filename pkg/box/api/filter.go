@@ -105,20 +105,13 @@ func (f filters) flag(name string) (value, given bool, err error) {
 // labels says whether labels hold all that are asked for, NAME or NAME=VALUE, and nothing that
 // is not wanted.
 func (f filters) labels(labels map[string]string) bool {
-	for _, wanted := range f["label"] {
-		name, value, exact := strings.Cut(wanted, "=")
+	has := func(label string) bool {
+		name, value, exact := strings.Cut(label, "=")
 		have, ok := labels[name]
-		if !ok || exact && have != value {
-			return false
-		}
+		return ok && (!exact || have == value)
 	}
-	for _, unwanted := range f["label!"] {
-		name, value, exact := strings.Cut(unwanted, "=")
-		if have, ok := labels[name]; ok && (!exact || have == value) {
-			return false
-		}
-	}
-	return true
+	lacks := func(label string) bool { return !has(label) }
+	return !slices.ContainsFunc(f["label"], lacks) && !slices.ContainsFunc(f["label!"], has)
 }
 
 // until returns the time that the filter of that name gives: a moment, or how long ago; zero

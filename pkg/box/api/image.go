@@ -22,6 +22,7 @@ import (
 	"github.com/moby/moby/api/types/storage"
 	ocispec "github.com/opencontainers/image-spec/specs-go/v1"
 
+	"github.com/corebox-os/corebox/pkg/base/lists"
 	builder "github.com/corebox-os/corebox/pkg/box/build"
 	"github.com/corebox-os/corebox/pkg/box/engine"
 	"github.com/corebox-os/corebox/pkg/box/image"
@@ -86,9 +87,7 @@ func (a *API) inspectImage(w http.ResponseWriter, r *http.Request, what string) 
 	if n := len(config.History); n > 0 {
 		d.Comment = config.History[n-1].Comment
 	}
-	for _, diff := range config.RootFS.DiffIDs {
-		d.RootFS.Layers = append(d.RootFS.Layers, diff.String())
-	}
+	d.RootFS.Layers = lists.Map(config.RootFS.DiffIDs, v1.Hash.String)
 	var layers []string // the topmost first
 	for _, diff := range slices.Backward(config.RootFS.DiffIDs) {
 		layers = append(layers, a.shown(a.Engine.Images.Layer(diff)))

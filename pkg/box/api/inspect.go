@@ -48,16 +48,14 @@ type networkSettings struct {
 	MacAddress                                         network.HardwareAddr
 }
 
-func (a *API) inspectContainer(w http.ResponseWriter, r *http.Request) error {
-	return a.named(r, func(c *engine.Container) error {
-		d := a.describe(r, c)
-		if flag(r, "size") {
-			record := c.Record()
-			own, all := a.Engine.Sizes(&record)
-			d.SizeRw, d.SizeRootFs = &own, &all
-		}
-		return reply(w, http.StatusOK, d)
-	})
+func (a *API) inspectContainer(w http.ResponseWriter, r *http.Request, c *engine.Container) error {
+	d := a.describe(r, c)
+	if flag(r, "size") {
+		record := c.Record()
+		own, all := a.Engine.Sizes(&record)
+		d.SizeRw, d.SizeRootFs = &own, &all
+	}
+	return reply(w, http.StatusOK, d)
 }
 
 func (a *API) describe(request *http.Request, c *engine.Container) inspection {

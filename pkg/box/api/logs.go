@@ -34,48 +34,46 @@ func logWriter(w io.Writer, v view, timestamps bool) func(engine.Line) error {
 	}
 }
 
-func (a *API) logs(w http.ResponseWriter, r *http.Request) error {
-	return a.named(r, func(c *engine.Container) error {
-		v := view{stdout: flag(r, "stdout"), stderr: flag(r, "stderr"), tty: c.Record().Config.Tty}
-		if !v.stdout && !v.stderr {
-			return invalid("Bad parameters: you must choose at least one stream")
-		}
-		q := engine.LogQuery{Tail: -1, Follow: flag(r, "follow")}
-		if n, err := strconv.Atoi(r.FormValue("tail")); err == nil {
-			q.Tail = n
-		}
-		err := a.Engine.HasLog(c)
-		if err != nil {
-			return err
-		}
-		if q.Since, err = parseTime(r.FormValue("since")); err != nil {
-			return err
-		}
-		if q.Until, err = parseTime(r.FormValue("until")); err != nil {
-			return err
-		}
-		kind := multiplexedStream
-		if v.tty || older(r, 42) {
-			kind = rawStream
-		}
-		w.Header().Set("Content-Type", kind)
-		out := flushed(w)
-		if err := out.control.Flush(); err != nil {
-			return nil
-		}
-		write, before := logWriter(out, v, flag(r, "timestamps")), ""
-		if flag(r, "details") {
-			before = details(c.Record()) + " "
-		}
-		err = a.Engine.Logs(r.Context(), c, q, func(line engine.Line) error {
-			line.Log = before + line.Log
-			return write(line)
-		})
-		if err != nil && r.Context().Err() == nil {
-			a.Log.WithError(err).Warn("log streaming was interrupted")
-		}
+func (a *API) logs(w http.ResponseWriter, r *http.Request, c *engine.Container) error {
+	v := view{stdout: flag(r, "stdout"), stderr: flag(r, "stderr"), tty: c.Record().Config.Tty}
+	if !v.stdout && !v.stderr {
+		return invalid("Bad parameters: you must choose at least one stream")
+	}
+	q := engine.LogQuery{Tail: -1, Follow: flag(r, "follow")}
+	if n, err := strconv.Atoi(r.FormValue("tail")); err == nil {
+		q.Tail = n
+	}
+	err := a.Engine.HasLog(c)
+	if err != nil {
+		return err
+	}
+	if q.Since, err = parseTime(r.FormValue("since")); err != nil {
+		return err
+	}
+	if q.Until, err = parseTime(r.FormValue("until")); err != nil {
+		return err
+	}
+	kind := multiplexedStream
+	if v.tty || older(r, 42) {
+		kind = rawStream
+	}
+	w.Header().Set("Content-Type", kind)
+	out := flushed(w)
+	if err := out.control.Flush(); err != nil {
 		return nil
+	}
+	write, before := logWriter(out, v, flag(r, "timestamps")), ""
+	if flag(r, "details") {
+		before = details(c.Record()) + " "
+	}
+	err = a.Engine.Logs(r.Context(), c, q, func(line engine.Line) error {
+		line.Log = before + line.Log
+		return write(line)
 	})
+	if err != nil && r.Context().Err() == nil {
+		a.Log.WithError(err).Warn("log streaming was interrupted")
+	}
+	return nil
 }
 
 // details returns the labels and variables that a container's log options name, as "a=1,b=2".

@@ -9,22 +9,20 @@ import (
 
 // send moves or copies a container to another engine, which is at the other end of the
 // connection. These two, and cancelMove, are not Docker's; `box migrate` calls them.
-func (a *API) send(w http.ResponseWriter, r *http.Request) error {
-	return a.named(r, func(c *engine.Container) error {
-		order := move.Order{To: r.FormValue("to"), Copy: flag(r, "copy"), Name: r.FormValue("name"), Live: flag(r, "live"), Transfer: r.FormValue("transfer")}
-		if order.Transfer != "" && !engine.IsID(order.Transfer) {
-			return invalid("invalid transfer ID %q", order.Transfer)
-		}
-		conn, err := hijack(w, r, true)
-		if err != nil {
-			return err
-		}
-		defer conn.Close()
-		if err := a.mover.Send(c, order, conn); err != nil {
-			a.Log.WithError(err).WithField("container", c.Record().ID).Warn("outgoing migration failed")
-		}
-		return nil
-	})
+func (a *API) send(w http.ResponseWriter, r *http.Request, c *engine.Container) error {
+	order := move.Order{To: r.FormValue("to"), Copy: flag(r, "copy"), Name: r.FormValue("name"), Live: flag(r, "live"), Transfer: r.FormValue("transfer")}
+	if order.Transfer != "" && !engine.IsID(order.Transfer) {
+		return invalid("invalid transfer ID %q", order.Transfer)
+	}
+	conn, err := hijack(w, r, true)
+	if err != nil {
+		return err
+	}
+	defer conn.Close()
+	if err := a.mover.Send(c, order, conn); err != nil {
+		a.Log.WithError(err).WithField("container", c.Record().ID).Warn("outgoing migration failed")
+	}
+	return nil
 }
 
 func (a *API) receive(w http.ResponseWriter, r *http.Request) error {
@@ -42,11 +40,5 @@ func (a *API) receive(w http.ResponseWriter, r *http.Request) error {
 // cancelMove lets a container be here that the other side may have, too: a person knows that it
 // has not.
 func (a *API) cancelMove(w http.ResponseWriter, r *http.Request) error {
-	return a.named(r, func(c *engine.Container) error {
-		if err := a.Engine.Stay(c); err != nil {
-			return err
-		}
-		w.WriteHeader(http.StatusNoContent)
-		return nil
-	})
+	return a.done(w, r, a.Engine.Stay)
 }

@@ -8,6 +8,7 @@ import (
 	"github.com/moby/moby/api/types/container"
 	"github.com/moby/moby/api/types/network"
 
+	"github.com/corebox-os/corebox/pkg/base/lists"
 	"github.com/corebox-os/corebox/pkg/box/engine"
 )
 
@@ -36,12 +37,7 @@ func namedEndpoints(r *http.Request, record *engine.Record) map[string]*network.
 }
 
 // distinctNames joins lists in their order, without empty and repeated names.
-func distinctNames(lists ...[]string) []string {
-	var names []string
-	for _, name := range slices.Concat(lists...) {
-		if name != "" && !slices.Contains(names, name) {
-			names = append(names, name)
-		}
-	}
-	return names
+func distinctNames(groups ...[]string) []string {
+	given := lists.Filter(slices.Concat(groups...), func(name string) bool { return name != "" })
+	return lists.AppendNew([]string(nil), given...)
 }

@@ -148,12 +148,9 @@ func parseTime(text string) (time.Time, error) {
 		}
 	}
 	whole, part, _ := strings.Cut(text, ".")
-	seconds, err := strconv.ParseInt(whole, 10, 64)
-	if err != nil {
-		return time.Time{}, invalid("invalid time %q", text)
-	}
-	nanoseconds, err := strconv.ParseInt((part + "000000000")[:9], 10, 64)
-	if err != nil {
+	seconds, wholeErr := strconv.ParseInt(whole, 10, 64)
+	nanoseconds, partErr := strconv.ParseInt((part + "000000000")[:9], 10, 64)
+	if wholeErr != nil || partErr != nil {
 		return time.Time{}, invalid("invalid time %q", text)
 	}
 	return time.Unix(seconds, nanoseconds), nil
@@ -200,10 +197,8 @@ func (a *API) events(w http.ResponseWriter, r *http.Request) error {
 		return out.Encode(newEvent(m))
 	}
 	for _, m := range past {
-		if !until.IsZero() && m.TimeNano > until.UnixNano() {
-			return nil
-		}
-		if show(m) != nil {
+		isLater := !until.IsZero() && m.TimeNano > until.UnixNano()
+		if isLater || show(m) != nil {
 			return nil
 		}
 	}

@@ -32,10 +32,7 @@ func Change(run v1.Config, lines []string) (v1.Config, error) {
 				return run, errdefs.ErrInvalidArgument.WithMessage(err.Error())
 			}
 			if w, ok := command.(*instructions.WorkdirCommand); ok {
-				run.WorkingDir = path.Join("/", run.WorkingDir, w.Path)
-				if path.IsAbs(w.Path) {
-					run.WorkingDir = path.Clean(w.Path)
-				}
+				run.WorkingDir = resolve(run.WorkingDir, w.Path)
 				continue
 			}
 			if err := change(&run, command, &ownCmd); err != nil {
@@ -114,10 +111,8 @@ func change(run *v1.Config, command instructions.Command, ownCmd *bool) error {
 }
 
 func with[V any](to, more map[string]V) map[string]V {
-	all := maps.Clone(to)
-	if all == nil {
-		all = map[string]V{}
-	}
+	all := map[string]V{}
+	maps.Copy(all, to)
 	maps.Copy(all, more)
 	return all
 }
@@ -132,4 +127,12 @@ func line(run *v1.Config, c instructions.ShellDependantCmdLine) []string {
 		shell = slices.Clone(run.Shell)
 	}
 	return append(shell, strings.Join(c.CmdLine, " "))
+}
+
+// resolve returns the clean absolute path that a name means in a working directory.
+func resolve(workingDir, name string) string {
+	if path.IsAbs(name) {
+		return path.Clean(name)
+	}
+	return path.Join("/", workingDir, name)
 }

@@ -69,7 +69,7 @@ func (s *stage) copy(what instructions.SourcesAndDest, c copying) error {
 		return nil
 	}
 	if s.image == nil { // FROM scratch: the files need something to lie on
-		if _, err := s.commit("FROM scratch", nil); err != nil {
+		if err := s.commit("FROM scratch", nil); err != nil {
 			return err
 		}
 	}
@@ -84,10 +84,7 @@ func (s *stage) copy(what instructions.SourcesAndDest, c copying) error {
 	if _, err := strconv.Atoi(c.chown); err == nil { // a number stands for the group, too
 		p.gid = p.uid
 	}
-	p.base = path.Join("/", s.config.Config.WorkingDir, what.DestPath)
-	if path.IsAbs(what.DestPath) {
-		p.base = path.Clean(what.DestPath)
-	}
+	p.base = resolve(s.config.Config.WorkingDir, what.DestPath)
 	if there, err := s.Engine.Stat(box, p.base+"/"); err == nil && there.Mode.IsDir() {
 		p.folder = true
 	}

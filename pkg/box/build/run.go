@@ -144,6 +144,5 @@ func (s *stage) keep(box *engine.Container, text string) error {
 	if err != nil {
 		return err
 	}
-	_, err = s.commit(text, &v1.Descriptor{MediaType: types.OCIUncompressedLayer, Digest: digest, Size: size})
-	return err
+	return s.commit(text, &v1.Descriptor{MediaType: types.OCIUncompressedLayer, Digest: digest, Size: size})
 }

@@ -3,7 +3,6 @@ package build
 import (
 	"encoding/json"
 	"fmt"
-	"path"
 	"slices"
 	"strings"
 	"time"
@@ -190,28 +189,23 @@ func (s *stage) do(command instructions.Command) error {
 			return err
 		}
 	}
-	_, err := s.commit(fmt.Sprint(command), nil)
-	return err
+	return s.commit(fmt.Sprint(command), nil)
 }
 
 func (s *stage) workdir(c *instructions.WorkdirCommand) error {
-	dir := c.Path
-	if !path.IsAbs(dir) {
-		dir = path.Join("/", s.config.Config.WorkingDir, dir)
-	}
-	s.config.Config.WorkingDir = path.Clean(dir)
+	s.config.Config.WorkingDir = resolve(s.config.Config.WorkingDir, c.Path)
 	return s.copy(instructions.SourcesAndDest{DestPath: s.config.Config.WorkingDir + "/"}, copying{text: fmt.Sprint(c)})
 }
 
 // commit makes an image of the configuration as it is now, with one more layer if there is
 // one.
-func (s *stage) commit(text string, layer *v1.Descriptor) (*image.Image, error) {
+func (s *stage) commit(text string, layer *v1.Descriptor) error {
 	var layers []v1.Descriptor
 	parent := ""
 	if s.image != nil {
 		var err error
 		if layers, err = s.Engine.Images.Layers(s.image); err != nil {
-			return nil, err
+			return err
 		}
 		parent = s.image.ID.String()
 	}
@@ -225,21 +219,21 @@ func (s *stage) commit(text string, layer *v1.Descriptor) (*image.Image, error) 
 	if layer == nil {
 		run, err := json.Marshal(s.config.Config)
 		if err != nil {
-			return nil, err
+			return err
 		}
 		if key = cacheKey(parent, text, string(run)); s.cached(key) {
-			return s.image, nil
+			return nil
 		}
 	}
 	config, err := encodeConfig(s.config, s.startInterval)
 	if err != nil {
-		return nil, err
+		return err
 	}
 	made, err := s.Engine.Images.ComposeRaw(s.ctx, config, layers, parent)
 	if err != nil {
-		return nil, err
+		return err
 	}
 	s.image, s.config = made, made.Config.DeepCopy()
 	fmt.Fprintf(s.out, " ---> %s\n", made.ID.Hex[:12])
-	return made, s.remember(key)
+	return s.remember(key)
 }

@@ -11,6 +11,7 @@ import (
 	"github.com/moby/buildkit/solver"
 	"github.com/moby/buildkit/source"
 
+	"github.com/corebox-os/corebox/pkg/base/clock"
 	"github.com/corebox-os/corebox/pkg/box/image/room"
 )
 
@@ -41,10 +42,7 @@ func (f localFiles) Snapshot(ctx context.Context, job solver.JobContext) (cache.
 	watcher.Go(func() {
 		defer cancel()
 		for full == nil && transfer.Err() == nil {
-			select {
-			case <-time.After(spaceInterval):
-			case <-transfer.Done():
-			}
+			clock.Sleep(transfer, spaceInterval)
 			full = room.Check(f.dir, 1)
 		}
 	})

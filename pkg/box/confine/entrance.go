@@ -12,6 +12,7 @@ import (
 	"github.com/google/nftables/expr"
 	"golang.org/x/sys/unix"
 
+	"github.com/corebox-os/corebox/pkg/base/lists"
 	"github.com/corebox-os/corebox/pkg/base/netx"
 	"github.com/corebox-os/corebox/pkg/base/nft"
 	"github.com/corebox-os/corebox/pkg/base/thread"
@@ -51,9 +52,7 @@ func (e Entrance) fill(w nft.Writer) {
 	accept := nft.Accept()
 	input := w.Filter("input", nftables.ChainHookInput, nftables.ChainPriorityFilter)
 	admitted := append(passes(), nft.ArrivesThrough("lo"), nft.IsReply(), nft.Protocol(unix.IPPROTO_ICMP), nft.Protocol(unix.IPPROTO_ICMPV6))
-	for _, address := range e.Own {
-		admitted = append(admitted, nft.From(address))
-	}
+	admitted = append(admitted, lists.Map(e.Own, nft.From)...)
 	if e.State == entrance.Draining {
 		admitted = append(admitted, nft.HasState(expr.CtStateBitESTABLISHED), slices.Concat(nft.Protocol(unix.IPPROTO_TCP), nft.Not(nft.IsFirstSegment())))
 	}

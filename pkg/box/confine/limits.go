@@ -11,6 +11,7 @@ import (
 	"github.com/google/nftables/expr"
 	"golang.org/x/sys/unix"
 
+	"github.com/corebox-os/corebox/pkg/base/lists"
 	"github.com/corebox-os/corebox/pkg/base/nft"
 	"github.com/corebox-os/corebox/pkg/base/ruleset"
 	"github.com/corebox-os/corebox/pkg/model/layout"
@@ -113,9 +114,7 @@ func (p Policy) exceptions() (all []nft.Match) {
 	for _, kind := range []byte{neighborSolicitation, neighborAdvertisement} {
 		all = append(all, slices.Concat(nft.Protocol(unix.IPPROTO_ICMPV6), nft.ICMPType().Is(kind)))
 	}
-	for _, address := range p.Addresses {
-		all = append(all, nft.To(address))
-	}
+	all = append(all, lists.Map(p.Addresses, nft.To)...)
 	for _, port := range p.Ports {
 		all = append(all, slices.Concat(nft.To(port.Address.Addr()), nft.ToService(port.UDP, port.Address.Port())))
 	}

@@ -6,6 +6,7 @@ import (
 	"github.com/google/nftables"
 	"github.com/google/nftables/expr"
 
+	"github.com/corebox-os/corebox/pkg/base/lists"
 	"github.com/corebox-os/corebox/pkg/base/nft"
 	"github.com/corebox-os/corebox/pkg/base/ruleset"
 	"github.com/corebox-os/corebox/pkg/model/layout"
@@ -49,8 +50,5 @@ func (t table) exceptions() []nft.Match {
 		nft.LeavesThrough("lo"),
 		nft.LeavesThrough(layout.TunnelInterface),
 	}
-	for _, peer := range t.peers {
-		all = append(all, nft.To(peer))
-	}
-	return all
+	return append(all, lists.Map(t.peers, nft.To)...)
 }

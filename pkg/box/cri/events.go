@@ -6,6 +6,8 @@ import (
 	"github.com/moby/moby/api/types/events"
 	"google.golang.org/grpc"
 	runtime "k8s.io/cri-api/pkg/apis/runtime/v1"
+
+	"github.com/corebox-os/corebox/pkg/base/lists"
 )
 
 // GetContainerEvents tells what happens to pods and containers from now on.
@@ -52,9 +54,7 @@ func (s *Server) GetContainerEvents(_ *runtime.GetEventsRequest, stream grpc.Ser
 			if p, err := s.pod(id); err == nil {
 				event.PodSandboxStatus = p.status()
 			}
-			for _, w := range s.workloads(id) {
-				event.ContainersStatuses = append(event.ContainersStatuses, s.status(w))
-			}
+			event.ContainersStatuses = lists.Map(s.workloads(id), s.status)
 			if err := stream.Send(event); err != nil {
 				return err
 			}

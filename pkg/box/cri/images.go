@@ -10,6 +10,7 @@ import (
 	"github.com/google/go-containerregistry/pkg/authn"
 	runtime "k8s.io/cri-api/pkg/apis/runtime/v1"
 
+	"github.com/corebox-os/corebox/pkg/base/lists"
 	"github.com/corebox-os/corebox/pkg/box/image"
 	"github.com/corebox-os/corebox/pkg/box/image/registry"
 )
@@ -57,10 +58,7 @@ func (s *Server) listImages(f *runtime.ImageFilter) (list []*runtime.Image, err 
 		return []*runtime.Image{described(i)}, nil
 	}
 	images, err := s.Engine.Images.List()
-	for _, i := range images {
-		list = append(list, described(i))
-	}
-	return list, err
+	return lists.Map(images, described), err
 }
 
 // ListImages lists images, or the one that is asked for.

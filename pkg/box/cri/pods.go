@@ -18,6 +18,7 @@ import (
 	"google.golang.org/protobuf/proto"
 	runtime "k8s.io/cri-api/pkg/apis/runtime/v1"
 
+	"github.com/corebox-os/corebox/pkg/base/lists"
 	"github.com/corebox-os/corebox/pkg/box/engine"
 )
 
@@ -257,11 +258,8 @@ func (p *pod) addresses() *runtime.PodSandboxNetworkStatus {
 	if len(all) == 0 {
 		return nil
 	}
-	status := &runtime.PodSandboxNetworkStatus{Ip: all[0]}
-	for _, more := range all[1:] {
-		status.AdditionalIps = append(status.AdditionalIps, &runtime.PodIP{Ip: more})
-	}
-	return status
+	more := lists.Map(all[1:], func(ip string) *runtime.PodIP { return &runtime.PodIP{Ip: ip} })
+	return &runtime.PodSandboxNetworkStatus{Ip: all[0], AdditionalIps: more}
 }
 
 func (p *pod) state() runtime.PodSandboxState {
@@ -286,9 +284,7 @@ func (s *Server) PodSandboxStatus(_ context.Context, ask *runtime.PodSandboxStat
 		return nil, err
 	}
 	answer := &runtime.PodSandboxStatusResponse{Status: p.status(), Timestamp: time.Now().UnixNano()}
-	for _, w := range s.workloads(p.ID) {
-		answer.ContainersStatuses = append(answer.ContainersStatuses, s.status(w))
-	}
+	answer.ContainersStatuses = lists.Map(s.workloads(p.ID), s.status)
 	if ask.GetVerbose() {
 		answer.Info = details(map[string]any{"pid": p.PID, "name": p.Name, "config": p.GetConfig()})
 	}

@@ -9,6 +9,8 @@ import (
 
 	"github.com/moby/moby/api/types/container"
 	runtime "k8s.io/cri-api/pkg/apis/runtime/v1"
+
+	"github.com/corebox-os/corebox/pkg/base/lists"
 )
 
 func (w *workload) state() runtime.ContainerState {
@@ -57,9 +59,7 @@ func (s *Server) status(w *workload) *runtime.ContainerStatus {
 	}
 	if u, err := s.Engine.User(w.Container); err == nil {
 		linux := &runtime.LinuxContainerUser{Uid: int64(u.UID), Gid: int64(u.GID)}
-		for _, gid := range u.AdditionalGids {
-			linux.SupplementalGroups = append(linux.SupplementalGroups, int64(gid))
-		}
+		linux.SupplementalGroups = lists.Map(u.AdditionalGids, func(gid uint32) int64 { return int64(gid) })
 		status.User = &runtime.ContainerUser{Linux: linux}
 	}
 	return status

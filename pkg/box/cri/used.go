@@ -79,11 +79,7 @@ type used struct {
 func (c *cores) rate(id string, at time.Time, total uint64) uint64 {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	for other, u := range c.last {
-		if at.Sub(u.at) > time.Hour {
-			delete(c.last, other) // gone long ago
-		}
-	}
+	maps.DeleteFunc(c.last, func(_ string, u used) bool { return at.Sub(u.at) > time.Hour }) // gone long ago
 	before, ok := c.last[id]
 	passed := at.Sub(before.at)
 	if ok && passed < time.Second {

@@ -41,10 +41,7 @@ func readFile(path string) ([]byte, error) {
 func fromUTF16(data []byte) []byte {
 	for _, order := range []binary.ByteOrder{binary.LittleEndian, binary.BigEndian} {
 		if len(data) >= 2 && len(data)%2 == 0 && order.Uint16(data) == '\ufeff' {
-			var text []uint16
-			for unit := range slices.Chunk(data, 2) {
-				text = append(text, order.Uint16(unit))
-			}
+			text := lists.Map(slices.Collect(slices.Chunk(data, 2)), order.Uint16)
 			return []byte(string(utf16.Decode(text)))
 		}
 	}
@@ -180,11 +177,8 @@ func size(raw json.RawMessage) ([]string, error) {
 }
 
 func pools() decoder {
-	return decodeAs(`a list like [{"base": "10.10.0.0/16", "size": 24}]`, func(pools []addressPool) (all []string) {
-		for _, p := range pools {
-			all = append(all, fmt.Sprintf("base=%s,size=%d", p.Base, p.Size))
-		}
-		return all
+	return decodeAs(`a list like [{"base": "10.10.0.0/16", "size": 24}]`, func(pools []addressPool) []string {
+		return lists.Map(pools, func(p addressPool) string { return fmt.Sprintf("base=%s,size=%d", p.Base, p.Size) })
 	})
 }
 

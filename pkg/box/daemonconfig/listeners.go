@@ -11,6 +11,8 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+
+	"github.com/corebox-os/corebox/pkg/base/lists"
 )
 
 // TLS configures the TCP listeners.
@@ -69,12 +71,7 @@ func (t *TLS) server() (*tls.Config, error) {
 // hosts completes the addresses of a daemon.json as dockerd does. Above all, tcp://:2375 is on
 // loopback there, whereas the flag means all interfaces.
 func hosts() decoder {
-	return decodeAs("a list of strings", func(addresses []string) []string {
-		for i, address := range addresses {
-			addresses[i] = completeHost(address)
-		}
-		return addresses
-	})
+	return decodeAs("a list of strings", func(addresses []string) []string { return lists.Map(addresses, completeHost) })
 }
 
 func completeHost(address string) string {
@@ -103,9 +100,7 @@ func (c *Config) addHost(address string) error {
 	if !ok || rest == "" && scheme != "fd" {
 		return errors.New("it has the form unix://PATH, tcp://HOST:PORT or fd://")
 	}
-	if !slices.Contains(c.Hosts, address) {
-		c.Hosts = append(c.Hosts, address)
-	}
+	c.Hosts = lists.AppendNew(c.Hosts, address)
 	return nil
 }
 

@@ -1,6 +1,7 @@
 package engine
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"maps"
@@ -207,6 +208,23 @@ func (e *Engine) catchUp(c *Container) error {
 func (c *Container) tell() {
 	close(c.changed)
 	c.changed = make(chan struct{})
+}
+
+// await reports whether a condition has come to hold before ctx has ended. It calls holds under mu, after each change.
+func (c *Container) await(ctx context.Context, holds func() bool) bool {
+	for {
+		c.mu.Lock()
+		held, changed := holds(), c.changed
+		c.mu.Unlock()
+		if held {
+			return true
+		}
+		select {
+		case <-changed:
+		case <-ctx.Done():
+			return false
+		}
+	}
 }
 
 // load reads all records, and finds out what runs.

@@ -176,15 +176,9 @@ func change(to, from *container.Resources) {
 			*n.to = *n.from
 		}
 	}
-	if from.CpusetCpus != "" {
-		to.CpusetCpus = from.CpusetCpus
-	}
-	if from.CpusetMems != "" {
-		to.CpusetMems = from.CpusetMems
-	}
-	if from.BlkioWeight != 0 {
-		to.BlkioWeight = from.BlkioWeight
-	}
+	to.CpusetCpus = cmp.Or(from.CpusetCpus, to.CpusetCpus)
+	to.CpusetMems = cmp.Or(from.CpusetMems, to.CpusetMems)
+	to.BlkioWeight = cmp.Or(from.BlkioWeight, to.BlkioWeight)
 	if from.PidsLimit != nil {
 		to.PidsLimit = new(max(*from.PidsLimit, 0))
 	}

@@ -236,15 +236,15 @@ func (e *Engine) Commit(_ context.Context, c *Container, pause bool) (v1.Hash, i
 		}
 		defer release()
 	}
-	return e.packOwn(r.ID, r.unshift())
+	return e.packOwn(r.ID, func(w io.Writer) error { return layer.Pack(w, "/", r.unshift()) })
 }
 
-// packOwn makes a blob of what a container has changed. edit is that of layer.Pack.
-func (e *Engine) packOwn(id string, edit func(*tar.Header)) (v1.Hash, int64, error) {
+// packOwn makes a blob of what a container has changed.
+func (e *Engine) packOwn(id string, write func(io.Writer) error) (v1.Hash, int64, error) {
 	if err := os.MkdirAll(e.upper(id), 0o755); err != nil { // never started
 		return v1.Hash{}, 0, err
 	}
-	return e.pack(e.upper(id), func(w io.Writer) error { return layer.Pack(w, "/", edit) })
+	return e.pack(e.upper(id), write)
 }
 
 // pack makes a blob of what write makes of a folder, which it sees as "/": a container may put links

@@ -311,10 +311,8 @@ func Merge(asked *container.Config, from v1.Config) (*container.Config, []string
 	if c.Shell == nil {
 		c.Shell = from.Shell
 	}
-	c.Labels = maps.Clone(from.Labels)
-	if c.Labels == nil {
-		c.Labels = map[string]string{}
-	}
+	c.Labels = map[string]string{}
+	maps.Copy(c.Labels, from.Labels)
 	maps.Copy(c.Labels, asked.Labels)
 	volumes := map[string]struct{}{}
 	maps.Copy(volumes, from.Volumes)

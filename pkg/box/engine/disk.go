@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"strconv"
 
+	"github.com/docker/go-units"
 	"github.com/moby/moby/api/types/container"
 
 	"github.com/corebox-os/corebox/pkg/disk/quota"
@@ -22,7 +23,7 @@ func diskLimit(host *container.HostConfig) (int64, error) {
 	if !ok {
 		return 0, nil
 	}
-	limit, err := parseSize(text)
+	limit, err := units.RAMInBytes(text)
 	if err != nil || limit <= 0 {
 		return 0, wrong("invalid size of the container's disk: %q", text)
 	}

@@ -24,10 +24,7 @@ func (e *Engine) drain(c *Container) (exited bool) {
 	}
 	ctx, cancel := context.WithCancel(e.ctx)
 	defer cancel()
-	go func() {
-		c.awaitUrgent(ctx)
-		cancel()
-	}()
+	go c.cancelIfUrgent(ctx, cancel)
 	if err := e.config.Drain(ctx, before.ID); err != nil && ctx.Err() == nil {
 		e.config.Log.WithError(err).WithField("container", before.ID).Warn("cannot withdraw the container's services before it stops")
 	}

@@ -17,6 +17,7 @@ import (
 	"github.com/moby/moby/api/types/events"
 	"github.com/moby/moby/api/types/mount"
 
+	"github.com/corebox-os/corebox/pkg/base/clock"
 	"github.com/corebox-os/corebox/pkg/box/runtime"
 	"github.com/corebox-os/corebox/pkg/box/shim"
 	"github.com/corebox-os/corebox/pkg/box/spec"
@@ -127,9 +128,7 @@ func (e *Engine) restartLater(c *Container, lasted time.Duration) {
 	}
 	wait := c.wait
 	c.mu.Unlock()
-	select {
-	case <-time.After(wait):
-	case <-e.ctx.Done():
+	if !clock.Sleep(e.ctx, wait) {
 		return
 	}
 	e.awaitOthers(c)
@@ -222,22 +221,7 @@ func (e *Engine) awaitOthers(c *Container) {
 	defer cancel()
 	for _, id := range r.others() {
 		if other, err := e.Find(id); err == nil {
-			other.awaitStart(ctx)
-		}
-	}
-}
-
-func (c *Container) awaitStart(ctx context.Context) {
-	for ctx.Err() == nil {
-		c.mu.Lock()
-		running, changed := c.record.Running(), c.changed
-		c.mu.Unlock()
-		if running {
-			return
-		}
-		select {
-		case <-changed:
-		case <-ctx.Done():
+			other.await(ctx, other.record.Running)
 		}
 	}
 }

@@ -7,6 +7,8 @@ import (
 	"time"
 
 	"github.com/moby/moby/api/types/events"
+
+	"github.com/corebox-os/corebox/pkg/base/lists"
 )
 
 // kept is how many events are there for those who ask for the past.
@@ -26,11 +28,7 @@ func newEvents() *Events { return &Events{listeners: map[chan events.Message]boo
 func (e *Events) Listen(since time.Time) (past []events.Message, next <-chan events.Message, end func()) {
 	e.mu.Lock()
 	defer e.mu.Unlock()
-	for _, m := range e.past {
-		if m.TimeNano >= since.UnixNano() {
-			past = append(past, m)
-		}
-	}
+	past = lists.Filter(e.past, func(m events.Message) bool { return m.TimeNano >= since.UnixNano() })
 	listener := make(chan events.Message, kept)
 	e.listeners[listener] = true
 	return past, listener, func() {

@@ -1,6 +1,7 @@
 package engine
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"os"
@@ -179,9 +180,7 @@ func (e *Engine) process(r *Record, ask *container.ExecCreateRequest) (*specs.Pr
 	if ask.Tty {
 		p.Env = spec.MergeEnv([]string{"TERM=xterm"}, p.Env)
 	}
-	if ask.WorkingDir != "" {
-		p.Cwd = ask.WorkingDir
-	}
+	p.Cwd = cmp.Or(ask.WorkingDir, p.Cwd)
 	if ask.User != "" {
 		user, home, err := findUser(fileRoot(r), ask.User, r.Host.GroupAdd)
 		if err != nil {

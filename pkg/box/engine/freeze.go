@@ -127,19 +127,7 @@ func (c *Container) changeFreeze(change func(*freezeState)) {
 
 // awaitCallers reports whether the callers of keepThawed have finished before ctx.
 func (c *Container) awaitCallers(ctx context.Context) bool {
-	for {
-		c.mu.Lock()
-		callers, changed := c.freeze.callers, c.changed
-		c.mu.Unlock()
-		if callers == 0 {
-			return true
-		}
-		select {
-		case <-changed:
-		case <-ctx.Done():
-			return false
-		}
-	}
+	return c.await(ctx, func() bool { return c.freeze.callers == 0 })
 }
 
 // keepThawed waits for the end of a freeze, and delays the next until allow is called, once or more.

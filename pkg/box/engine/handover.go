@@ -72,10 +72,7 @@ func (e *Engine) finishConnections(c *Container, limit time.Duration) (exited bo
 	)
 	ctx, cancel := context.WithTimeout(e.ctx, limit)
 	defer cancel()
-	go func() {
-		c.awaitUrgent(ctx)
-		cancel()
-	}()
+	go c.cancelIfUrgent(ctx, cancel)
 	for pause := first; ; pause = interval {
 		clock.Sleep(ctx, pause)
 		r := c.Record()

@@ -182,10 +182,9 @@ func (e *Engine) probe(ctx context.Context, c *Container, command []string, time
 	}
 	result.Output = string(output)
 	if !late.Stop() {
-		if late := "Health check exceeded timeout (" + timeout.String() + ")"; len(output) > 0 {
-			result.Output = late + ": " + string(output)
-		} else {
-			result.Output = late
+		result.Output = "Health check exceeded timeout (" + timeout.String() + ")"
+		if len(output) > 0 {
+			result.Output += ": " + string(output)
 		}
 		return result
 	}

@@ -9,6 +9,7 @@ import (
 
 	api "github.com/moby/moby/api/types/network"
 
+	"github.com/corebox-os/corebox/pkg/base/lists"
 	"github.com/corebox-os/corebox/pkg/box/network"
 )
 
@@ -50,11 +51,7 @@ func (e *Engine) updateHosts(before, now *Record) error {
 			lines = append(lines, line)
 		}
 	}
-	for _, line := range current {
-		if !slices.Contains(lines, line) {
-			lines = append(lines, line)
-		}
-	}
+	lines = lists.AppendNew(lines, current...)
 	if err := os.WriteFile(path, []byte(strings.Join(lines, "")), 0o644); err != nil { // in place: it is mounted
 		return fmt.Errorf("cannot write /etc/hosts of the container: %w", err)
 	}

@@ -23,13 +23,7 @@ import (
 )
 
 func (r *Record) images() []string {
-	ids := []string{r.ImageID}
-	for _, p := range r.Mounts {
-		if p.Type == mount.TypeImage {
-			ids = append(ids, p.Name)
-		}
-	}
-	return ids
+	return append([]string{r.ImageID}, r.mounted(mount.TypeImage)...)
 }
 
 // usedImages returns the IDs of the images that any container needs.
@@ -147,15 +141,7 @@ func bindPart(volume, part, place string) error {
 	if err != nil {
 		return err
 	}
-	if err := os.MkdirAll(filepath.Dir(place), 0o700); err != nil {
-		return err
-	}
-	if info.IsDir() {
-		err = os.Mkdir(place, 0o700)
-	} else {
-		err = os.WriteFile(place, nil, 0o600)
-	}
-	if err != nil {
+	if err := makeMountPoint(place, info.IsDir(), 0o700); err != nil {
 		return err
 	}
 	return unix.Mount(fmt.Sprintf("/proc/self/fd/%d", handle.Fd()), place, "", unix.MS_BIND|unix.MS_REC, "")
@@ -174,4 +160,15 @@ func (e *Engine) unmountParts(id string) (all error) {
 		}
 	}
 	return all
+}
+
+// makeMountPoint creates an empty directory or file, and its missing parents.
+func makeMountPoint(place string, isDir bool, parentMode os.FileMode) error {
+	if err := os.MkdirAll(filepath.Dir(place), parentMode); err != nil {
+		return err
+	}
+	if isDir {
+		return os.Mkdir(place, 0o700)
+	}
+	return os.WriteFile(place, nil, 0o600)
 }

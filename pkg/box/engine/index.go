@@ -6,6 +6,8 @@ import (
 	"strings"
 
 	"github.com/moby/moby/api/types/mount"
+
+	"github.com/corebox-os/corebox/pkg/base/lists"
 )
 
 // An index finds containers without a scan. The engine's mu guards it.
@@ -18,13 +20,17 @@ type index struct {
 // needs returns the names of a container's volumes and the IDs of its images. Only reviewBinds adds to them.
 // No volume has a colon in its name, and every image ID has one.
 func (r *Record) needs() []string {
-	needs := slices.Concat(r.images(), r.Bound)
+	return slices.Concat(r.images(), r.Bound, r.mounted(mount.TypeVolume))
+}
+
+// mounted returns the names of the volumes, or the IDs of the images, that a container mounts.
+func (r *Record) mounted(kind mount.Type) (names []string) {
 	for _, p := range r.Mounts {
-		if p.Type == mount.TypeVolume {
-			needs = append(needs, p.Name)
+		if p.Type == kind {
+			names = append(names, p.Name)
 		}
 	}
-	return needs
+	return names
 }
 
 // list adds a container. The caller holds mu.
@@ -73,12 +79,7 @@ func (e *Engine) unlist(c *Container) {
 // withPrefix returns at most two of the IDs that begin with prefix.
 func (x *index) withPrefix(prefix string) (ids []string) {
 	at, _ := slices.BinarySearch(x.ids, prefix)
-	for _, id := range x.ids[at:min(at+2, len(x.ids))] {
-		if prefix != "" && strings.HasPrefix(id, prefix) {
-			ids = append(ids, id)
-		}
-	}
-	return ids
+	return lists.Filter(x.ids[at:min(at+2, len(x.ids))], func(id string) bool { return prefix != "" && strings.HasPrefix(id, prefix) })
 }
 
 // users returns the containers that have a volume or an image, in no order.

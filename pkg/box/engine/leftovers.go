@@ -5,6 +5,8 @@ import (
 	"fmt"
 	"sync"
 	"time"
+
+	"github.com/corebox-os/corebox/pkg/base/clock"
 )
 
 // Waits between the attempts at a clean-up that fails.
@@ -61,9 +63,7 @@ func (e *Engine) retry(what string, attempt func() error) {
 			if wait == firstRetry {
 				e.config.Log.WithError(err).WithField("leftover", what).Warn("cannot clean up; retrying in the background")
 			}
-			select {
-			case <-time.After(wait):
-			case <-e.ctx.Done():
+			if !clock.Sleep(e.ctx, wait) {
 				return
 			}
 		}

@@ -120,8 +120,7 @@ func (e *Engine) linked(r *Record) []byte {
 	var out bytes.Buffer
 	for _, alias := range slices.Sorted(maps.Keys(r.Links)) {
 		if c, err := e.Find(r.Links[alias]); err == nil {
-			other := c.Record()
-			out.Write(linkLine(&other, alias))
+			out.Write(linkLine(new(c.Record()), alias))
 		}
 	}
 	return out.Bytes()

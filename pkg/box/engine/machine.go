@@ -9,6 +9,7 @@ import (
 	"strings"
 	"sync"
 
+	"github.com/docker/go-units"
 	"github.com/moby/moby/api/types/container"
 	"github.com/moby/sys/capability"
 
@@ -149,12 +150,12 @@ func cgroupExists(cgroup string) bool {
 func logLimits(c container.LogConfig) (size int64, files int) {
 	size, files = 10<<20, 3 // so that no container fills the disk
 	if text := c.Config["max-size"]; text != "" {
-		if parsed, err := parseSize(text); err == nil {
+		if parsed, err := units.RAMInBytes(text); err == nil {
 			size = parsed
 		}
 		files = 1
 	}
-	if parsed, err := parseSize(c.Config["cache-max-size"]); err == nil {
+	if parsed, err := units.RAMInBytes(c.Config["cache-max-size"]); err == nil {
 		size = parsed
 	}
 	if n, err := strconv.Atoi(cmp.Or(c.Config["cache-max-file"], c.Config["max-file"])); err == nil && n > 0 {

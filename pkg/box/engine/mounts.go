@@ -88,7 +88,7 @@ func (e *Engine) mountPoints(r *Record, donors []donor) ([]container.MountPoint,
 		if !path.IsAbs(p.Destination) || p.Destination == "/" {
 			return nil, wrong("invalid volume specification: '%s': invalid mount path: must be absolute and not '/'", p.Destination)
 		}
-		if slices.ContainsFunc(points[:i], func(other container.MountPoint) bool { return other.Destination == p.Destination }) {
+		if taken(points[:i], p.Destination) {
 			return nil, wrong("Duplicate mount point: %s", p.Destination)
 		}
 	}

@@ -90,11 +90,7 @@ func (e *Engine) DecideTransfer(c *Container, transfer string) error {
 // PackOwn makes a blob of what a container has changed, as a layer for its Place. Unlike those of
 // Commit the files belong to the machine's users.
 func (e *Engine) PackOwn(c *Container) (v1.Hash, error) {
-	upper := e.upper(c.Record().ID)
-	if err := os.MkdirAll(upper, 0o755); err != nil { // never started
-		return v1.Hash{}, err
-	}
-	digest, _, err := e.pack(upper, func(w io.Writer) error { return layer.PackSparse(w, "/") })
+	digest, _, err := e.packOwn(c.Record().ID, func(w io.Writer) error { return layer.PackSparse(w, "/") })
 	return digest, err
 }
 
@@ -136,13 +132,7 @@ func (e *Engine) Gone(c *Container) error {
 	if err := e.Remove(c, Removal{Volumes: true}); err != nil {
 		return err
 	}
-	var names []string
-	for _, p := range r.Mounts {
-		if p.Type == mount.TypeVolume {
-			names = append(names, p.Name)
-		}
-	}
-	return e.removeUnused(names)
+	return e.removeUnused(r.mounted(mount.TypeVolume))
 }
 
 // departing refuses to start a container that is on its way.

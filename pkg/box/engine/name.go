@@ -4,8 +4,6 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"strings"
-
-	"github.com/docker/go-units"
 )
 
 // newName makes up a name that a person can say.
@@ -19,5 +17,3 @@ func newName(taken map[string]*Container) string {
 		}
 	}
 }
-
-func parseSize(text string) (int64, error) { return units.RAMInBytes(text) }

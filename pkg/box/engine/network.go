@@ -248,10 +248,8 @@ func unplugged(r *Record) map[string]*api.EndpointSettings {
 // bindings returns the ports to publish: those named, and with --publish-all the others that
 // the container offers.
 func bindings(r *Record) api.PortMap {
-	ports := maps.Clone(r.Host.PortBindings)
-	if ports == nil {
-		ports = api.PortMap{}
-	}
+	ports := api.PortMap{}
+	maps.Copy(ports, r.Host.PortBindings)
 	if r.Host.PublishAllPorts {
 		for port := range r.Config.ExposedPorts {
 			if len(ports[port]) == 0 {

@@ -25,10 +25,7 @@ func (e *Engine) preStop(c *Container, timeout time.Duration) time.Duration {
 	began := time.Now()
 	ctx, cancel := context.WithTimeout(e.ctx, timeout)
 	defer cancel()
-	go func() {
-		c.awaitUrgent(ctx)
-		cancel()
-	}()
+	go c.cancelIfUrgent(ctx, cancel)
 	if err := e.runHooks(ctx, c, hooks); err != nil {
 		e.config.Log.WithError(err).WithField("container", r.Name).Warn("a pre_stop hook has failed")
 	}

@@ -33,15 +33,7 @@ func bindReadOnly(source, place string, recursive bool) error {
 	if err != nil {
 		return err
 	}
-	if err := os.MkdirAll(filepath.Dir(place), 0o755); err != nil {
-		return err
-	}
-	if info.IsDir() {
-		err = os.Mkdir(place, 0o700)
-	} else {
-		err = os.WriteFile(place, nil, 0o600)
-	}
-	if err != nil {
+	if err := makeMountPoint(place, info.IsDir(), 0o755); err != nil {
 		return err
 	}
 	tree, err := unix.OpenTree(unix.AT_FDCWD, source, unix.OPEN_TREE_CLONE|unix.OPEN_TREE_CLOEXEC|unix.AT_RECURSIVE)

@@ -9,7 +9,9 @@ import (
 	"time"
 
 	"github.com/moby/moby/api/types/container"
+	"github.com/opencontainers/cgroups"
 
+	"github.com/corebox-os/corebox/pkg/base/lists"
 	"github.com/corebox-os/corebox/pkg/base/proc"
 )
 
@@ -37,12 +39,9 @@ func (e *Engine) Stats(c *Container) (*container.StatsResponse, error) {
 		s.MemoryStats.Limit = machine.Total
 	}
 	s.PidsStats = container.PidsStats{Current: used.PidsStats.Current, Limit: used.PidsStats.Limit}
-	for _, entry := range used.BlkioStats.IoServiceBytesRecursive {
-		s.BlkioStats.IoServiceBytesRecursive = append(s.BlkioStats.IoServiceBytesRecursive, container.BlkioStatEntry{Major: entry.Major, Minor: entry.Minor, Op: entry.Op, Value: entry.Value})
-	}
-	for _, entry := range used.BlkioStats.IoServicedRecursive {
-		s.BlkioStats.IoServicedRecursive = append(s.BlkioStats.IoServicedRecursive, container.BlkioStatEntry{Major: entry.Major, Minor: entry.Minor, Op: entry.Op, Value: entry.Value})
-	}
+	convert := func(entry cgroups.BlkioStatEntry) container.BlkioStatEntry { return container.BlkioStatEntry(entry) }
+	s.BlkioStats.IoServiceBytesRecursive = lists.Map(used.BlkioStats.IoServiceBytesRecursive, convert)
+	s.BlkioStats.IoServicedRecursive = lists.Map(used.BlkioStats.IoServicedRecursive, convert)
 	if plugged(&r) {
 		s.Networks, err = traffic(r.PID)
 	}

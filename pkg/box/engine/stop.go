@@ -126,19 +126,9 @@ func (c *Container) awaitExit(ctx context.Context, timeout time.Duration) bool {
 
 // awaitUrgent returns when a request wants the container killed at once, or ctx ends.
 func (c *Container) awaitUrgent(ctx context.Context) {
-	for ctx.Err() == nil {
-		c.mu.Lock()
-		urgent := slices.ContainsFunc(c.stops, func(request *stopRequest) bool { return request.timeout == 0 })
-		changed := c.changed
-		c.mu.Unlock()
-		if urgent {
-			return
-		}
-		select {
-		case <-changed:
-		case <-ctx.Done():
-		}
-	}
+	c.await(ctx, func() bool {
+		return slices.ContainsFunc(c.stops, func(request *stopRequest) bool { return request.timeout == 0 })
+	})
 }
 
 // ShutdownTime returns the longest stop timeout that Shutdown would wait for.
@@ -189,4 +179,10 @@ func (e *Engine) Restart(c *Container, how Halt) error {
 	r = c.Record()
 	e.Events.Container("restart", &r, nil)
 	return nil
+}
+
+// cancelIfUrgent ends ctx when a request wants the container killed at once.
+func (c *Container) cancelIfUrgent(ctx context.Context, cancel context.CancelFunc) {
+	c.awaitUrgent(ctx)
+	cancel()
 }

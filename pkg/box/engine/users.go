@@ -187,9 +187,7 @@ func (e *Engine) shift(r *Record, s *specs.Spec) error {
 	if err != nil {
 		return err
 	}
-	if namespace == "" {
-		namespace = e.usersPath(r.ID)
-	}
+	namespace = cmp.Or(namespace, e.usersPath(r.ID))
 	s.Linux.UIDMappings, s.Linux.GIDMappings = ids, ids
 	s.Linux.Namespaces = append(s.Linux.Namespaces, specs.LinuxNamespace{Type: specs.UserNamespace, Path: namespace})
 	for i, m := range s.Mounts {

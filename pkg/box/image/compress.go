@@ -14,6 +14,7 @@ import (
 	"github.com/google/go-containerregistry/pkg/v1/types"
 
 	"github.com/corebox-os/corebox/pkg/base/archive"
+	"github.com/corebox-os/corebox/pkg/base/lists"
 )
 
 // Compress compresses the layers of an image that are not, as those of containers and builds
@@ -93,10 +94,8 @@ func (c core) LayerByDigest(digest v1.Hash) (partial.CompressedLayer, error) {
 	if err != nil {
 		return nil, err
 	}
-	for _, l := range m.Layers {
-		if l.Digest == digest {
-			return part{c.store, l}, nil
-		}
+	if l, found := lists.Find(m.Layers, func(l v1.Descriptor) bool { return l.Digest == digest }); found {
+		return part{c.store, l}, nil
 	}
 	return nil, fmt.Errorf("the image has no layer %s", digest)
 }

@@ -17,6 +17,7 @@ import (
 	"github.com/moby/moby/api/types/mount"
 	"github.com/moby/moby/api/types/volume"
 
+	"github.com/corebox-os/corebox/pkg/base/lists"
 	"github.com/corebox-os/corebox/pkg/box/engine"
 )
 
@@ -117,9 +118,7 @@ func (m *Mover) send(c *engine.Container, order Order, w *link) (err error) {
 	}
 	order.Transfer = cmp.Or(order.Transfer, engine.NewID())
 	o.Transfer = order.Transfer
-	for _, v := range volumes {
-		o.Volumes = append(o.Volumes, v.Volume)
-	}
+	o.Volumes = lists.Map(volumes, func(v content) volume.Volume { return v.Volume })
 	answer, err := w.ask(message{Offer: &o})
 	if answer.Has && order.Copy {
 		return nil

@@ -16,8 +16,8 @@ import (
 	"github.com/vishvananda/netns"
 	"golang.org/x/sys/unix"
 
+	"github.com/corebox-os/corebox/pkg/base/clock"
 	"github.com/corebox-os/corebox/pkg/base/tasks"
-	"github.com/corebox-os/corebox/pkg/base/thread"
 )
 
 // A schedule says how often a container's interface announces its addresses.
@@ -86,7 +86,7 @@ func (a *advertiser) start(namespace, port string, addresses []netip.Addr, s sch
 		a.awaitPort(port)
 		next := time.Now()
 		for range s.count {
-			if !a.pause(time.Until(next)) {
+			if !clock.Sleep(a.ctx, time.Until(next)) {
 				return
 			}
 			next = next.Add(s.interval)
@@ -97,16 +97,6 @@ func (a *advertiser) start(namespace, port string, addresses []netip.Addr, s sch
 	})
 }
 
-// pause returns false if the advertiser is closed.
-func (a *advertiser) pause(d time.Duration) bool {
-	select {
-	case <-time.After(d):
-		return true
-	case <-a.ctx.Done():
-		return false
-	}
-}
-
 // awaitPort waits until the bridge forwards a port's frames, which the kernel may put off for a second.
 func (a *advertiser) awaitPort(port string) {
 	const tries, delay = 50, 25 * time.Millisecond
@@ -115,7 +105,7 @@ func (a *advertiser) awaitPort(port string) {
 	}
 	for range tries {
 		link, err := netlink.LinkByName(port)
-		if err != nil || link.Attrs().OperState == netlink.OperUp || !a.pause(delay) {
+		if err != nil || link.Attrs().OperState == netlink.OperUp || !clock.Sleep(a.ctx, delay) {
 			return
 		}
 	}
@@ -132,12 +122,7 @@ func (a *advertiser) send(namespace string, addresses []netip.Addr) error {
 		return err
 	}
 	defer func() { _ = ns.Close() }()
-	return thread.Run(func() error {
-		if err := netns.Set(ns); err != nil {
-			return err
-		}
-		return announceOwn(addresses)
-	})
+	return inNamespace(int(ns), func() error { return announceOwn(addresses) })
 }
 
 // announceOwn announces those of some addresses that the thread's network namespace has.

@@ -2,6 +2,7 @@ package network
 
 import (
 	"cmp"
+	"maps"
 	"net/netip"
 	"slices"
 
@@ -52,12 +53,9 @@ func (n *Networks) allocateFrom(network, replica string, subnets []api.IPAMConfi
 
 // defaultGateway returns the first address of a subnet that is not an auxiliary one.
 func defaultGateway(config api.IPAMConfig) netip.Addr {
-	reserved := map[netip.Addr]bool{}
-	for _, aux := range config.AuxAddress {
-		reserved[aux] = true
-	}
+	reserved := slices.Collect(maps.Values(config.AuxAddress))
 	gateway := config.Subnet.Addr().Next()
-	for reserved[gateway] {
+	for slices.Contains(reserved, gateway) {
 		gateway = gateway.Next()
 	}
 	return gateway

@@ -7,6 +7,7 @@ import (
 
 	"github.com/google/nftables"
 
+	"github.com/corebox-os/corebox/pkg/base/lists"
 	"github.com/corebox-os/corebox/pkg/base/nft"
 	"github.com/corebox-os/corebox/pkg/model/privateport"
 )
@@ -21,11 +22,9 @@ type detour struct {
 	client netip.Addr
 }
 
-func detourNames(labels map[string]string) (names []string) {
-	for _, d := range privateport.ParseDetours(labels[privateport.DetoursLabel]) {
-		names = append(names, d.String()+detourSuffix)
-	}
-	return names
+func detourNames(labels map[string]string) []string {
+	detours := privateport.ParseDetours(labels[privateport.DetoursLabel])
+	return lists.Map(detours, func(d privateport.Detour) string { return d.String() + detourSuffix })
 }
 
 // detours returns those of all containers. The caller holds mu.

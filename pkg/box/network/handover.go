@@ -6,7 +6,6 @@ import (
 	"maps"
 	"path"
 	"slices"
-	"strconv"
 	"strings"
 	"time"
 )
@@ -213,11 +212,7 @@ func (p *published) inherit(from []*published) (err error) {
 			old.close()
 		}
 	}
-	protocol := "tcp"
-	if p.udp {
-		protocol = "udp"
-	}
-	p.socket, _, err = reserve(protocol, p.host.Addr(), strconv.Itoa(int(p.host.Port())))
+	p.socket, _, err = reserve(p.udp, p.host.Addr(), p.host.Port())
 	return err
 }
 

@@ -67,7 +67,7 @@ func (l lastingPorts) candidates(owner string) iter.Seq[int] {
 func (n *Networks) reserveLasting(group []*published, container string, port api.Port) (err error) {
 	owner := container + " " + port.String()
 	for number := range n.lasting.candidates(owner) {
-		err = n.reserveAll(group, nil, string(port.Proto()), strconv.Itoa(number))
+		err = n.reserveAll(group, nil, strconv.Itoa(number))
 		if err == nil {
 			n.assignPort(number, owner)
 			return nil

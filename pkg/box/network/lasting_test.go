@@ -48,7 +48,7 @@ func TestAPrivatePortKeepsItsNumber(t *testing.T) {
 	start("blog", 62001)
 
 	t.Log("another program has taken a number")
-	socket, _, err := reserve("tcp", privateport.Address(), "62000")
+	socket, _, err := reserve(false, privateport.Address(), 62000)
 	require.NoError(t, err)
 	start("shop", 62003)()
 	require.NoError(t, socket.Close())

@@ -177,10 +177,7 @@ func (n *Networks) choose(network, replica string, config api.IPAMConfig, wanted
 		}
 		return wanted, nil
 	}
-	within := config.IPRange
-	if !within.IsValid() {
-		within = config.Subnet
-	}
+	within := cmp.Or(config.IPRange, config.Subnet)
 	address, err := n.pick(network, replica, config.Subnet, within, used)
 	if err != nil {
 		return address, errdefs.ErrPermissionDenied.WithMessage(err.Error())
@@ -238,9 +235,7 @@ func (n *Networks) End(id string) error {
 	if len(m.published) == 0 {
 		return n.syncOpenings()
 	}
-	for _, p := range m.published {
-		p.close()
-	}
+	closeAll(m.published)
 	return n.lead(m)
 }
 
@@ -332,8 +327,6 @@ func (n *Networks) Close() {
 	n.advertiser.close()
 	n.mu.Unlock()
 	for _, m := range members {
-		for _, p := range m.published {
-			p.close()
-		}
+		closeAll(m.published)
 	}
 }

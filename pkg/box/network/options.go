@@ -14,8 +14,6 @@ import (
 	api "github.com/moby/moby/api/types/network"
 	"github.com/vishvananda/netlink"
 	"golang.org/x/sys/unix"
-
-	"github.com/corebox-os/corebox/pkg/base/thread"
 )
 
 // Docker's names for driver options of networks and of endpoints.
@@ -240,10 +238,7 @@ func setSysctls(namespace netlink.NsFd, list, device string) error {
 	if err != nil {
 		return err
 	}
-	return thread.Run(func() error {
-		if err := unix.Setns(int(namespace), unix.CLONE_NEWNET); err != nil {
-			return err
-		}
+	return inNamespace(int(namespace), func() error {
 		var errs []error
 		for path, value := range values {
 			errs = append(errs, os.WriteFile(path, []byte(value), 0))

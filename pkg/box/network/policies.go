@@ -7,6 +7,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/corebox-os/corebox/pkg/base/lists"
 	"github.com/corebox-os/corebox/pkg/box/confine"
 	"github.com/corebox-os/corebox/pkg/model/egress"
 	"github.com/corebox-os/corebox/pkg/model/privateport"
@@ -77,11 +78,8 @@ func (m *member) addresses() (all []netip.Addr) {
 // wantedLimits returns the node's rules, in an order that depends only on their content. The caller holds mu.
 func (n *Networks) wantedLimits(ports confine.Ports, isNode bool) confine.Limits {
 	l := confine.Limits{Policies: map[string]confine.Policy{}}
-	var members []*member
-	for _, id := range slices.Sorted(maps.Keys(n.members)) {
-		m := n.members[id]
-		members, l.Sites = append(members, m), append(l.Sites, m.sites()...)
-	}
+	members := lists.InKeyOrder(n.members)
+	l.Sites = lists.FlatMap(members, (*member).sites)
 	define := func(of limit) {
 		if _, isDefined := l.Policies[of.policy]; !isDefined && of.policy != "" {
 			l.Policies[of.policy] = policyOf(of, members, ports, n.limits.metadata)

@@ -33,6 +33,12 @@ func (p *published) close() {
 	}
 }
 
+func closeAll(ports []*published) {
+	for _, p := range ports {
+		p.close()
+	}
+}
+
 // Publish leads ports of this machine to a container, and returns them with the numbers that
 // were chosen where none were given.
 func (n *Networks) Publish(id string, ports api.PortMap) (api.PortMap, error) {
@@ -48,9 +54,7 @@ func (n *Networks) Publish(id string, ports api.PortMap) (api.PortMap, error) {
 		for _, binding := range bindings {
 			got, err := n.publish(m, port, binding)
 			if err != nil {
-				for _, p := range m.published {
-					p.close()
-				}
+				closeAll(m.published)
 				m.published, m.open = nil, nil
 				return nil, fmt.Errorf("failed to set up container networking: driver failed programming external connectivity on endpoint %s: %w", m.name, err)
 			}
@@ -81,9 +85,7 @@ func (n *Networks) ReleasePorts(id string) (released bool, err error) {
 		return false, nil
 	}
 	err = n.passSockets(m)
-	for _, p := range m.published {
-		p.close()
-	}
+	closeAll(m.published)
 	m.published, m.open = nil, nil
 	for _, twin := range n.twins(m) {
 		err = errors.Join(err, n.sync(twin.id), n.lead(twin))
@@ -197,7 +199,7 @@ func (n *Networks) publish(m *member, port api.Port, binding api.PortBinding) (c
 	if isLasting(binding) {
 		err = n.reserveLasting(group, m.id, port)
 	} else {
-		err = n.reserveAll(group, n.twins(m), string(port.Proto()), binding.HostPort)
+		err = n.reserveAll(group, n.twins(m), binding.HostPort)
 	}
 	if err != nil {
 		return nil, err
@@ -218,13 +220,13 @@ func (n *Networks) isRouted(m *member, host netip.Addr) bool {
 }
 
 // reserveAll takes one port number that is free on all addresses of a group, or that one of the twins has.
-func (n *Networks) reserveAll(group []*published, twins []*member, protocol, want string) error {
+func (n *Networks) reserveAll(group []*published, twins []*member, want string) error {
 	first, last, err := portRange(want)
 	if err != nil {
 		return wrong("invalid port specification: %s", want)
 	}
 	if !n.restored && first == last && first != 0 {
-		n.resume(group, protocol, uint16(first))
+		n.resume(group, uint16(first))
 		return nil
 	}
 	const dynamicTries = 10
@@ -244,7 +246,7 @@ func (n *Networks) reserveAll(group []*published, twins []*member, protocol, wan
 				err = fmt.Errorf("Bind for %s:%d failed: port is already allocated", p.host.Addr(), number)
 				break
 			}
-			if p.socket, number, err = reserve(protocol, p.host.Addr(), strconv.Itoa(int(number))); err != nil {
+			if p.socket, number, err = reserve(p.udp, p.host.Addr(), number); err != nil {
 				break
 			}
 			p.host = netip.AddrPortFrom(p.host.Addr(), number)
@@ -252,9 +254,7 @@ func (n *Networks) reserveAll(group []*published, twins []*member, protocol, wan
 		if err == nil {
 			return nil
 		}
-		for _, p := range group {
-			p.close()
-		}
+		closeAll(group)
 	}
 	return err
 }
@@ -275,13 +275,13 @@ func (n *Networks) publishesDNSEverywhere(udp bool) bool {
 
 // resume takes up a port that an earlier daemon has published. Nothing has reserved it since,
 // but its rule has been in place all along, and stays even if another program has bound it.
-func (n *Networks) resume(group []*published, protocol string, number uint16) {
+func (n *Networks) resume(group []*published, number uint16) {
 	for _, p := range group {
 		if p.host = netip.AddrPortFrom(p.host.Addr(), number); p.proxied { // boxnet still has it
 			continue
 		}
 		var err error
-		if p.socket, _, err = reserve(protocol, p.host.Addr(), strconv.Itoa(int(number))); err != nil {
+		if p.socket, _, err = reserve(p.udp, p.host.Addr(), number); err != nil {
 			n.log.WithError(err).Warn("cannot reserve a published port again; it still leads to its container")
 		}
 	}
@@ -327,43 +327,37 @@ func (n *Networks) address(m *member, v6 bool) (netip.Addr, bool) {
 	return netip.Addr{}, false
 }
 
-// reserve takes a port: a number, the first free one of a range such as 8000-8010, or any.
-func reserve(protocol string, host netip.Addr, want string) (socket interface{ Close() error }, port uint16, err error) {
-	first, last, err := portRange(want)
-	if err != nil {
-		return nil, 0, errdefs.ErrInvalidArgument.WithMessage("invalid port specification: " + want)
-	}
+// reserve takes a port, or any free one if the number is 0.
+func reserve(udp bool, host netip.Addr, number uint16) (socket interface{ Close() error }, port uint16, err error) {
 	family := "4" // without it, 0.0.0.0 stands for IPv6 as well
 	if host.Is6() {
 		family = "6"
 	}
-	for number := first; number <= last; number++ {
-		address := netip.AddrPortFrom(host, uint16(number)).String()
-		if host == netip.IPv4Unspecified() && number == hostport.DNS && !isDNSTaken(protocol) {
-			address = "127.0.0.1:53" // a socket on all addresses would shut out noded's, or be shut out by it
+	address := netip.AddrPortFrom(host, number).String()
+	if host == netip.IPv4Unspecified() && number == hostport.DNS && !isDNSTaken(udp) {
+		address = "127.0.0.1:53" // a socket on all addresses would shut out noded's, or be shut out by it
+	}
+	if udp {
+		var conn net.PacketConn
+		if conn, err = net.ListenPacket("udp"+family, address); err == nil {
+			return conn, conn.LocalAddr().(*net.UDPAddr).AddrPort().Port(), nil
 		}
-		if protocol == "udp" {
-			var conn net.PacketConn
-			if conn, err = net.ListenPacket("udp"+family, address); err == nil {
-				return conn, conn.LocalAddr().(*net.UDPAddr).AddrPort().Port(), nil
-			}
-		} else {
-			var listener net.Listener
-			if listener, err = net.Listen("tcp"+family, address); err == nil {
-				go resetAll(listener.(*net.TCPListener))
-				return listener, listener.Addr().(*net.TCPAddr).AddrPort().Port(), nil
-			}
+	} else {
+		var listener net.Listener
+		if listener, err = net.Listen("tcp"+family, address); err == nil {
+			go resetAll(listener.(*net.TCPListener))
+			return listener, listener.Addr().(*net.TCPAddr).AddrPort().Port(), nil
 		}
 	}
 	if errors.Is(err, unix.EADDRINUSE) {
-		return nil, 0, fmt.Errorf("Bind for %s:%s failed: port is already allocated", host, want)
+		return nil, 0, fmt.Errorf("Bind for %s:%d failed: port is already allocated", host, number)
 	}
 	return nil, 0, err
 }
 
 // isDNSTaken reports whether a program other than noded's resolver has port 53 on an IPv4 address.
-func isDNSTaken(protocol string) bool {
-	return slices.ContainsFunc(hostport.Listeners(protocol == "udp", hostport.DNS), netip.Addr.Is4)
+func isDNSTaken(udp bool) bool {
+	return slices.ContainsFunc(hostport.Listeners(udp, hostport.DNS), netip.Addr.Is4)
 }
 
 // portRange reads "80", "8000-8010" or "", which is any port.

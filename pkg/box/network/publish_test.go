@@ -12,7 +12,7 @@ import (
 // A port of IPv4 must not take connections of IPv6, which nothing would answer: programs try
 // ::1 first when they are told localhost.
 func TestReserveOneFamily(t *testing.T) {
-	socket, port, err := reserve("tcp", netip.IPv4Unspecified(), "")
+	socket, port, err := reserve(false, netip.IPv4Unspecified(), 0)
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -11,7 +11,7 @@ import (
 
 func TestReservedPortResetsItsClients(t *testing.T) {
 	loopback := netip.MustParseAddr("127.0.0.1")
-	socket, port, err := reserve("tcp", loopback, "")
+	socket, port, err := reserve(false, loopback, 0)
 	if err != nil {
 		t.Fatal(err)
 	}

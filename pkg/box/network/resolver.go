@@ -93,9 +93,12 @@ func (s *service) startResolver(id string, c *dnsConfig) (*resolver, error) {
 }
 
 // inside calls do in the container's network namespace. Sockets stay where they were made.
-func (r *resolver) inside(do func() error) error {
+func (r *resolver) inside(do func() error) error { return inNamespace(int(r.namespace.Fd()), do) }
+
+// inNamespace calls do in a thread that has entered a network namespace.
+func inNamespace(fd int, do func() error) error {
 	return thread.Run(func() error {
-		if err := unix.Setns(int(r.namespace.Fd()), unix.CLONE_NEWNET); err != nil {
+		if err := unix.Setns(fd, unix.CLONE_NEWNET); err != nil {
 			return err
 		}
 		return do()

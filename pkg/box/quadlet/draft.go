@@ -36,7 +36,7 @@ func (d *draft) position(l line) string {
 }
 
 func (d *draft) warn(l line, format string, args ...any) {
-	d.warnings = appendNew(d.warnings, d.Path+": "+d.position(l)+fmt.Sprintf(format, args...))
+	d.warnings = lists.AppendNew(d.warnings, d.Path+": "+d.position(l)+fmt.Sprintf(format, args...))
 }
 
 // fail keeps the file from becoming a service.
@@ -45,13 +45,6 @@ func (d *draft) fail(l line, format string, args ...any) {
 	if !slices.ContainsFunc(d.failures, func(other error) bool { return other.Error() == err.Error() }) {
 		d.failures = append(d.failures, err)
 	}
-}
-
-func appendNew(list []string, text string) []string {
-	if slices.Contains(list, text) {
-		return list
-	}
-	return append(list, text)
 }
 
 // The following methods read a key of the file's own section, each in one of podman's ways.

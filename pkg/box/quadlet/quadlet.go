@@ -13,6 +13,8 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
+
+	"github.com/corebox-os/corebox/pkg/base/lists"
 )
 
 // A Service is a unit to be written, and the links that enable it, such as
@@ -112,7 +114,7 @@ func (d *draft) object(l line, name string, kinds ...string) string {
 		return name
 	}
 	service := serviceName(f)
-	d.needs = appendNew(d.needs, service)
+	d.needs = lists.AppendNew(d.needs, service)
 	if f.kind() != "container" {
 		return objectName(f)
 	}

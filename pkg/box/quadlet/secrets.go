@@ -7,6 +7,8 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+
+	"github.com/corebox-os/corebox/pkg/base/lists"
 )
 
 // clusterSecrets has a file for each secret that the node was given.
@@ -27,7 +29,7 @@ func (d *draft) awaitSecret(name string) (string, error) {
 	if name == "" || !strings.Contains(alphanumeric, name[:1]) || strings.Trim(name, alphanumeric+"-_.") != "" {
 		return "", fmt.Errorf("%q is not the name of a secret", name)
 	}
-	d.needs = appendNew(d.needs, "corebox-secret@"+name+".service")
+	d.needs = lists.AppendNew(d.needs, "corebox-secret@"+name+".service")
 	return slashpath.Join(clusterSecrets, name), nil
 }
 

@@ -12,6 +12,8 @@ import (
 	"github.com/opencontainers/runc/libcontainer/specconv"
 	"github.com/opencontainers/runtime-spec/specs-go"
 	"golang.org/x/sys/unix"
+
+	"github.com/corebox-os/corebox/pkg/base/lists"
 )
 
 const specFile = "config.json"
@@ -79,9 +81,7 @@ func newProcess(p *specs.Process) (*libcontainer.Process, error) {
 		Label: p.SelinuxLabel, AppArmorProfile: p.ApparmorProfile, NoNewPrivileges: &p.NoNewPrivileges,
 		Scheduler: p.Scheduler, IOPriority: p.IOPriority,
 	}
-	for _, gid := range p.User.AdditionalGids {
-		process.AdditionalGroups = append(process.AdditionalGroups, int(gid))
-	}
+	process.AdditionalGroups = lists.Map(p.User.AdditionalGids, func(gid uint32) int { return int(gid) })
 	if c := p.Capabilities; c != nil {
 		process.Capabilities = &configs.Capabilities{
 			Bounding: c.Bounding, Effective: c.Effective, Inheritable: c.Inheritable,

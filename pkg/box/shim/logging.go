@@ -15,15 +15,13 @@ type Logging struct {
 
 // configure adds the journal, the server and the queues that a Config asks for.
 func (l *logger) configure(c *Config) (err error) {
-	var others func(logdriver.Entry)
 	if c.Journal != "" {
 		j, err := openJournal(journalSocket, c.Journal)
 		if err != nil {
 			return err
 		}
-		others = func(e logdriver.Entry) { j.add(e.Stream, e.Line) }
+		l.forward = func(e logdriver.Entry) { j.add(e.Stream, e.Line) }
 	}
-	l.forward = others
 	if c.Logging == nil {
 		return nil
 	}
@@ -38,16 +36,15 @@ func (l *logger) configure(c *Config) (err error) {
 		if err != nil {
 			return err
 		}
-		others = l.remote.Send
-		l.forward = others
+		l.forward = l.remote.Send
 	}
 	if c.Logging.Buffer == 0 {
 		return nil
 	}
 	// Each destination has its own queue, so a server that is down takes nothing from the file.
 	l.queues = []*logdriver.Queue{logdriver.NewQueue(c.Logging.Buffer, func(e logdriver.Entry) { _ = l.store(e) })}
-	if others != nil {
-		l.queues = append(l.queues, logdriver.NewQueue(c.Logging.Buffer, others))
+	if l.forward != nil {
+		l.queues = append(l.queues, logdriver.NewQueue(c.Logging.Buffer, l.forward))
 	}
 	return nil
 }

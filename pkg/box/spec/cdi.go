@@ -7,6 +7,8 @@ import (
 
 	"github.com/moby/moby/api/types/container"
 	"tags.cncf.io/container-device-interface/pkg/parser"
+
+	"github.com/corebox-os/corebox/pkg/base/lists"
 )
 
 const cdiDriver = "cdi"
@@ -57,11 +59,7 @@ func CDINames(requests []container.DeviceRequest, available []string) (names []s
 				return nil, err
 			}
 		}
-		for _, name := range more {
-			if !slices.Contains(names, name) {
-				names = append(names, name)
-			}
-		}
+		names = lists.AppendNew(names, more...)
 	}
 	return names, nil
 }

@@ -7,6 +7,8 @@ import (
 
 	"github.com/docker/cli/templates"
 	"github.com/moby/moby/api/types/container"
+
+	"github.com/corebox-os/corebox/pkg/base/lists"
 )
 
 // checkTag finds the mistakes that do not depend on a container: syntax, and unknown fields.
@@ -28,7 +30,7 @@ func checkTag(c container.LogConfig) error {
 }
 
 // fieldsOf returns a template's chains of fields. It leaves out the branches, which not every container takes.
-func fieldsOf(node parse.Node) (chains [][]string) {
+func fieldsOf(node parse.Node) [][]string {
 	var children []parse.Node
 	switch n := node.(type) {
 	case *parse.FieldNode:
@@ -54,10 +56,7 @@ func fieldsOf(node parse.Node) (chains [][]string) {
 			children = append(children, command.Args...)
 		}
 	}
-	for _, child := range children {
-		chains = append(chains, fieldsOf(child)...)
-	}
-	return chains
+	return lists.FlatMap(children, fieldsOf)
 }
 
 // mayHave follows a chain of fields as far as the first method or map.

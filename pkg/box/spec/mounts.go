@@ -29,7 +29,7 @@ func propagation(mounts []specs.Mount) (root string) {
 
 // mounts returns the kernel's file systems, then the person's mounts, the ones nearer to the
 // root first. A mount of the person's takes the place of one of ours.
-func mounts(in Input, s security) ([]specs.Mount, error) {
+func mounts(in Input, s security) []specs.Mount {
 	shm := cmp.Or(in.Host.ShmSize, DefaultShm)
 	system, cgroup := "ro", "ro"
 	if in.Host.Privileged {
@@ -74,10 +74,7 @@ func mounts(in Input, s security) ([]specs.Mount, error) {
 	}
 	depth := func(m specs.Mount) int { return strings.Count(strings.TrimSuffix(m.Destination, "/"), "/") }
 	slices.SortStableFunc(own, func(a, b specs.Mount) int {
-		if d := depth(a) - depth(b); d != 0 {
-			return d
-		}
-		return strings.Compare(a.Destination, b.Destination)
+		return cmp.Or(depth(a)-depth(b), strings.Compare(a.Destination, b.Destination))
 	})
-	return append(list, own...), nil
+	return append(list, own...)
 }

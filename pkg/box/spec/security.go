@@ -8,6 +8,8 @@ import (
 	"github.com/moby/moby/api/types/container"
 	"github.com/moby/profiles/seccomp"
 	"github.com/opencontainers/runtime-spec/specs-go"
+
+	"github.com/corebox-os/corebox/pkg/base/lists"
 )
 
 // unconfined is what people write to do without a filter or profile.
@@ -44,11 +46,7 @@ func Capabilities(host *container.HostConfig, allowed []string) ([]string, error
 	} else if dropAll {
 		have = nil
 	}
-	for _, name := range add {
-		if !slices.Contains(have, name) {
-			have = append(have, name)
-		}
-	}
+	have = lists.AppendNew(have, add...)
 	return slices.DeleteFunc(have, func(name string) bool {
 		return slices.Contains(drop, name) && !(dropAll && slices.Contains(add, name)) || !slices.Contains(allowed, name)
 	}), nil

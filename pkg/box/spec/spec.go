@@ -96,9 +96,7 @@ func Make(in Input) (*specs.Spec, error) {
 	if size := in.Host.ConsoleSize; size[0] > 0 {
 		s.Process.ConsoleSize = &specs.Box{Height: size[0], Width: size[1]}
 	}
-	if s.Mounts, err = mounts(in, security); err != nil {
-		return nil, err
-	}
+	s.Mounts = mounts(in, security)
 	s.Linux.RootfsPropagation = propagation(s.Mounts)
 	s.Linux.MaskedPaths, s.Linux.ReadonlyPaths = Paths(in.Host)
 	translate := Resources

@@ -16,6 +16,7 @@ import (
 	"github.com/google/go-containerregistry/pkg/v1/types"
 
 	"github.com/corebox-os/corebox/pkg/base/archive"
+	"github.com/corebox-os/corebox/pkg/base/lists"
 	"github.com/corebox-os/corebox/pkg/box/image"
 	"github.com/corebox-os/corebox/pkg/box/image/blob"
 	"github.com/corebox-os/corebox/pkg/box/image/room"
@@ -303,10 +304,7 @@ func nameOf(d v1.Descriptor) string {
 
 // as returns an image without the names that it had before.
 func as(i *image.Image, names []name.Reference) *image.Image {
-	i.Names = nil
-	for _, n := range names {
-		i.Names = append(i.Names, image.Familiar(n))
-	}
+	i.Names = lists.Map(names, image.Familiar)
 	return i
 }
 

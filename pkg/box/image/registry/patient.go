@@ -9,6 +9,8 @@ import (
 	"slices"
 	"strconv"
 	"time"
+
+	"github.com/corebox-os/corebox/pkg/base/clock"
 )
 
 const (
@@ -42,9 +44,7 @@ func (p *patient) RoundTrip(r *http.Request) (*http.Response, error) {
 			return response, nil
 		}
 		_ = response.Body.Close()
-		select {
-		case <-time.After(wait):
-		case <-r.Context().Done():
+		if !clock.Sleep(r.Context(), wait) {
 			return nil, r.Context().Err()
 		}
 		if r = r.Clone(r.Context()); r.GetBody != nil {

@@ -6,7 +6,6 @@ import (
 	"cmp"
 	"context"
 	"fmt"
-	"slices"
 
 	"github.com/google/go-containerregistry/pkg/authn"
 	"github.com/google/go-containerregistry/pkg/name"
@@ -14,6 +13,7 @@ import (
 	"github.com/google/go-containerregistry/pkg/v1/remote"
 	"github.com/google/go-containerregistry/pkg/v1/remote/transport"
 
+	"github.com/corebox-os/corebox/pkg/base/lists"
 	"github.com/corebox-os/corebox/pkg/box/image"
 )
 
@@ -33,9 +33,7 @@ func (c *Client) PushManifest(ctx context.Context, i *image.Image, as name.Tag, 
 	sources := c.mountSources(i, as, to.Context())
 	scopes := []string{to.Context().Scope(transport.PushScope)}
 	for _, source := range sources {
-		if scope := source.Scope(transport.PullScope); !slices.Contains(scopes, scope) {
-			scopes = append(scopes, scope)
-		}
+		scopes = lists.AppendNew(scopes, source.Scope(transport.PullScope))
 	}
 	t, err := c.authenticate(ctx, to.Context().Registry, auth, scopes...)
 	if err != nil {
