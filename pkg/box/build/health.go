@@ -7,6 +7,7 @@ import (
 	v1 "github.com/google/go-containerregistry/pkg/v1"
 
 	"github.com/corebox-os/corebox/pkg/box/image"
+	"github.com/corebox-os/corebox/pkg/box/image/blob"
 )
 
 // fullConfig is an image's configuration with the start interval of its health check, which
@@ -23,12 +24,8 @@ type fullConfig struct {
 }
 
 func startInterval(store *image.Store, i *image.Image) (time.Duration, error) {
-	raw, err := store.Blobs.Read(i.ID)
-	if err != nil {
-		return 0, err
-	}
 	var full fullConfig
-	err = json.Unmarshal(raw, &full)
+	err := blob.Decode(store.Blobs, i.ID, &full)
 	return full.Config.Healthcheck.StartInterval, err
 }
 

@@ -35,7 +35,7 @@ func (e *Engine) heal() map[string]chan struct{} {
 			ids[id] = true
 		}
 	}
-	shims, _ := e.shims() // only a bad pattern fails
+	shims := e.shims()
 	pending, slots := map[string]chan struct{}{}, make(chan struct{}, healsAtOnce)
 	for id := range ids {
 		if e.unreadable[id] != nil {
@@ -130,9 +130,9 @@ func (e *Engine) removeUnnoted(id string) {
 }
 
 // shims returns the PIDs of the shims of this engine that run, by container or exec.
-func (e *Engine) shims() (map[string]int, error) {
+func (e *Engine) shims() map[string]int {
 	found := map[string]int{}
-	processes, err := filepath.Glob("/proc/[0-9]*/cmdline")
+	processes, _ := filepath.Glob("/proc/[0-9]*/cmdline") // only a bad pattern fails
 	for _, file := range processes {
 		line, err := os.ReadFile(file)
 		if err != nil {
@@ -143,7 +143,7 @@ func (e *Engine) shims() (map[string]int, error) {
 			found[filepath.Base(arguments[1])], _ = strconv.Atoi(filepath.Base(filepath.Dir(file)))
 		}
 	}
-	return found, err
+	return found
 }
 
 // names returns what is in a folder, nothing if there is none.

@@ -1,11 +1,11 @@
 package engine
 
 import (
-	"encoding/json"
 	"fmt"
 	"time"
 
 	"github.com/corebox-os/corebox/pkg/box/image"
+	"github.com/corebox-os/corebox/pkg/box/image/blob"
 )
 
 // StartInterval returns HEALTHCHECK's --start-interval of an image, which v1.Config has no field for.
@@ -18,11 +18,7 @@ func (e *Engine) StartInterval(i *image.Image) (time.Duration, error) {
 			Healthcheck struct{ StartInterval time.Duration }
 		}
 	}
-	data, err := e.Images.Blobs.Read(i.ID)
-	if err == nil {
-		err = json.Unmarshal(data, &file)
-	}
-	if err != nil {
+	if err := blob.Decode(e.Images.Blobs, i.ID, &file); err != nil {
 		return 0, fmt.Errorf("cannot read the configuration of image %s: %w", i.ID, err)
 	}
 	return file.Config.Healthcheck.StartInterval, nil

@@ -68,10 +68,3 @@ func putNeeds(tx *bbolt.Tx, r *Record) error {
 	}
 	return bucket.Put([]byte(r.ID), data)
 }
-
-func deleteNeeds(tx *bbolt.Tx, id string) error {
-	if bucket := tx.Bucket([]byte(needsBucket)); bucket != nil {
-		return bucket.Delete([]byte(id))
-	}
-	return nil
-}

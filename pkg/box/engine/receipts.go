@@ -12,8 +12,10 @@ const receiptsBucket = "receipts"
 
 // forget deletes a container's record and keeps its receipt, in one transaction.
 func forget(tx *bbolt.Tx, r *Record) error {
-	if err := deleteNeeds(tx, r.ID); err != nil {
-		return err
+	if needs := tx.Bucket([]byte(needsBucket)); needs != nil {
+		if err := needs.Delete([]byte(r.ID)); err != nil {
+			return err
+		}
 	}
 	if err := tx.Bucket(containersBucket).Delete([]byte(r.ID)); err != nil || !IsID(r.Transfer) {
 		return err

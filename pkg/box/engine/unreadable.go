@@ -136,11 +136,7 @@ func (e *Engine) RemoveUnreadable(id string) error {
 	if c.removed {
 		return nil
 	}
-	shims, err := e.shims()
-	if err != nil {
-		return err
-	}
-	if pid := shims[id]; pid != 0 && unix.Kill(-pid, unix.SIGKILL) == nil {
+	if pid := e.shims()[id]; pid != 0 && unix.Kill(-pid, unix.SIGKILL) == nil {
 		e.gone(pid)
 	}
 	if err := errors.Join(e.clean(id), runtime.EndCgroup(e.cgroup(new(c.Record())))); err != nil {

@@ -4,7 +4,6 @@ package image
 
 import (
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"io/fs"
@@ -16,6 +15,7 @@ import (
 	v1 "github.com/google/go-containerregistry/pkg/v1"
 	"go.etcd.io/bbolt"
 
+	"github.com/corebox-os/corebox/pkg/box/image/blob"
 	"github.com/corebox-os/corebox/pkg/box/internal/recorddb"
 )
 
@@ -78,20 +78,12 @@ func Check(m *v1.Manifest, config *v1.ConfigFile) error {
 // are not there yet, and gives the image the names, which other images may lose. parent is
 // the ID of the image that it was built on, or "".
 func (s *Store) Add(ctx context.Context, manifest v1.Hash, parent string, names ...name.Reference) (*Image, error) {
-	content, err := s.Blobs.Read(manifest)
-	if err != nil {
-		return nil, fmt.Errorf("cannot read the manifest %s: %w", manifest, err)
-	}
 	var m v1.Manifest
-	if err := json.Unmarshal(content, &m); err != nil {
+	if err := blob.Decode(s.Blobs, manifest, &m); err != nil {
 		return nil, fmt.Errorf("cannot read the manifest %s: %w", manifest, err)
-	}
-	raw, err := s.Blobs.Read(m.Config.Digest)
-	if err != nil {
-		return nil, fmt.Errorf("cannot read the configuration %s: %w", m.Config.Digest, err)
 	}
 	var config v1.ConfigFile
-	if err := json.Unmarshal(raw, &config); err != nil {
+	if err := blob.Decode(s.Blobs, m.Config.Digest, &config); err != nil {
 		return nil, fmt.Errorf("cannot read the configuration %s: %w", m.Config.Digest, err)
 	}
 	if err := Check(&m, &config); err != nil {

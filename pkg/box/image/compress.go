@@ -4,7 +4,6 @@ package image
 
 import (
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
@@ -15,17 +14,14 @@ import (
 
 	"github.com/corebox-os/corebox/pkg/base/archive"
 	"github.com/corebox-os/corebox/pkg/base/lists"
+	"github.com/corebox-os/corebox/pkg/box/image/blob"
 )
 
 // Compress compresses the layers of an image that are not, as those of containers and builds
 // are at first, so that it can travel. Its ID stays, its manifest is another one.
 func (s *Store) Compress(ctx context.Context, i *Image) (*Image, error) {
-	raw, err := s.Blobs.Read(i.Manifest)
-	if err != nil {
-		return nil, err
-	}
 	var m v1.Manifest
-	if err := json.Unmarshal(raw, &m); err != nil {
+	if err := blob.Decode(s.Blobs, i.Manifest, &m); err != nil {
 		return nil, err
 	}
 	done, plain := s.Write(), 0
@@ -40,6 +36,7 @@ func (s *Store) Compress(ctx context.Context, i *Image) (*Image, error) {
 		}
 		m.Layers[n] = v1.Descriptor{MediaType: types.OCILayer, Digest: digest, Size: size}
 	}
+	var err error
 	if plain > 0 {
 		config, readErr := s.Blobs.Read(i.ID)
 		if err = readErr; err == nil {

@@ -13,6 +13,8 @@ import (
 	"github.com/google/go-containerregistry/pkg/name"
 	v1 "github.com/google/go-containerregistry/pkg/v1"
 	"go.etcd.io/bbolt"
+
+	"github.com/corebox-os/corebox/pkg/box/image/blob"
 )
 
 // Tag gives an image one more name, which another image may lose.
@@ -178,12 +180,8 @@ func (s *Store) mark(id string, value []byte, blobs, layers map[string]bool) err
 	if err := json.Unmarshal(value, &r); err != nil {
 		return err
 	}
-	content, err := s.Blobs.Read(r.Manifest)
-	if err != nil {
-		return err
-	}
 	var m v1.Manifest
-	if err := json.Unmarshal(content, &m); err != nil {
+	if err := blob.Decode(s.Blobs, r.Manifest, &m); err != nil {
 		return err
 	}
 	blobs[r.Manifest.String()] = true

@@ -10,6 +10,8 @@ import (
 	"github.com/google/go-containerregistry/pkg/name"
 	v1 "github.com/google/go-containerregistry/pkg/v1"
 	"github.com/google/go-containerregistry/pkg/v1/types"
+
+	"github.com/corebox-os/corebox/pkg/box/image/blob"
 )
 
 // Compose makes an image of a configuration and of layers that are in Blobs, whose digests
@@ -44,12 +46,8 @@ func (s *Store) ComposeRaw(ctx context.Context, config []byte, layers []v1.Descr
 
 // Layers returns an image's layers as its manifest has them.
 func (s *Store) Layers(i *Image) ([]v1.Descriptor, error) {
-	raw, err := s.Blobs.Read(i.Manifest)
-	if err != nil {
-		return nil, fmt.Errorf("cannot read the manifest of image %s: %w", i.ID, err)
-	}
 	var m v1.Manifest
-	if err := json.Unmarshal(raw, &m); err != nil {
+	if err := blob.Decode(s.Blobs, i.Manifest, &m); err != nil {
 		return nil, fmt.Errorf("cannot read the manifest of image %s: %w", i.ID, err)
 	}
 	return m.Layers, nil

@@ -387,9 +387,7 @@ func (n *Networks) wall() *wall {
 				b.sources = append(b.sources, source)
 			}
 		}
-		for _, config := range one.IPAM.Config {
-			b.subnets = append(b.subnets, config.Subnet)
-		}
+		b.subnets = subnetsOf(one)
 		w.bridges = append(w.bridges, b)
 	}
 	for _, m := range n.members {

@@ -54,10 +54,7 @@ func (n *Networks) setAside(id string, salvaged api.Network, problem string) {
 	if len(id) >= 12 && !isCreatedAgain {
 		u.name, u.foreign = salvaged.Name, salvaged.Options[optionKeep] != ""
 		u.bridge = Device(&api.Network{ID: id, Options: salvaged.Options})
-		u.subnets = subnetsOn(u.bridge)
-		for _, config := range salvaged.IPAM.Config {
-			u.subnets = append(u.subnets, config.Subnet)
-		}
+		u.subnets = append(subnetsOn(u.bridge), subnetsOf(&salvaged)...)
 	}
 	n.unreadable = append(n.unreadable, u)
 }

@@ -12,6 +12,7 @@ import (
 	"github.com/vishvananda/netlink"
 
 	"github.com/corebox-os/corebox/pkg/base/hostnet"
+	"github.com/corebox-os/corebox/pkg/base/lists"
 )
 
 // addresses fills in the subnets of a new network: those asked for, or a free one.
@@ -123,11 +124,8 @@ func (n *Networks) subnets() (all []netip.Prefix) {
 		all = append(all, u.subnets...)
 	}
 	for _, one := range n.all {
-		if one.ConfigOnly {
-			continue
-		}
-		for _, config := range one.IPAM.Config {
-			all = append(all, config.Subnet)
+		if !one.ConfigOnly {
+			all = append(all, subnetsOf(one)...)
 		}
 	}
 	return all
@@ -153,4 +151,8 @@ func (n *Networks) used() []netip.Prefix {
 		}
 	}
 	return all
+}
+
+func subnetsOf(one *api.Network) []netip.Prefix {
+	return lists.Map(one.IPAM.Config, func(c api.IPAMConfig) netip.Prefix { return c.Subnet })
 }

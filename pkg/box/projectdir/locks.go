@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/corebox-os/corebox/pkg/base/jsonfile"
+	"github.com/corebox-os/corebox/pkg/base/lists"
 	"github.com/corebox-os/corebox/pkg/model/lockfile"
 	"github.com/corebox-os/corebox/pkg/model/project"
 )
@@ -40,13 +41,11 @@ func HeldSince(root, lock string) time.Time {
 }
 
 // FilesOnTrial returns the paths that a config has changed, and that may still be reverted. Package provision writes the list.
-func FilesOnTrial(root string) (paths []string) {
-	var changes []struct{ Path string }
+func FilesOnTrial(root string) []string {
+	type change struct{ Path string }
+	var changes []change
 	_ = jsonfile.Read(filepath.Join(root, "/var/lib/corebox/config/undo.json"), &changes) // it exists only during a trial
-	for _, c := range changes {
-		paths = append(paths, c.Path)
-	}
-	return paths
+	return lists.Map(changes, func(c change) string { return c.Path })
 }
 
 // GroupsOnTrial returns the groups whose assignments may still be reverted.

@@ -5,6 +5,7 @@ import (
 	"encoding/json"
 	"errors"
 	"io"
+	"maps"
 	"net/http"
 	"strconv"
 	"time"
@@ -48,16 +49,11 @@ func Process(w http.ResponseWriter, r *http.Request, o Options, run func(context
 	defer s.CloseWait()
 	c := &Client{Stdout: io.Discard, Stderr: io.Discard}
 	wanted := map[string]bool{"error": true, "stdin": o.Stdin, "stdout": o.Stdout, "stderr": o.Stderr, "resize": o.Terminal && s.version >= version3}
-	missing := 0
-	for _, yes := range wanted {
-		if yes {
-			missing++
-		}
-	}
+	maps.DeleteFunc(wanted, func(_ string, isWanted bool) bool { return !isWanted })
 	late := time.After(patience)
 	var last io.WriteCloser
 	var open []io.Closer
-	for ; missing > 0; missing-- {
+	for len(wanted) > 0 {
 		select {
 		case stream := <-s.opened:
 			kind := stream.Headers().Get("streamType")

@@ -8,6 +8,7 @@ package blob
 import (
 	"bytes"
 	"crypto/sha256"
+	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
@@ -18,6 +19,7 @@ import (
 	v1 "github.com/google/go-containerregistry/pkg/v1"
 
 	"github.com/corebox-os/corebox/pkg/base/atomicfile"
+	"github.com/corebox-os/corebox/pkg/base/lists"
 	"github.com/corebox-os/corebox/pkg/box/image/room"
 )
 
@@ -75,6 +77,15 @@ func (s Store) Read(digest v1.Hash) ([]byte, error) {
 	return os.ReadFile(s.path(digest))
 }
 
+// Decode reads a small blob as JSON.
+func Decode[T any](s Store, digest v1.Hash, into *T) error {
+	content, err := s.Read(digest)
+	if err != nil {
+		return err
+	}
+	return json.Unmarshal(content, into)
+}
+
 // Size returns the number of bytes, or os.ErrNotExist.
 func (s Store) Size(digest v1.Hash) (int64, error) {
 	info, err := os.Stat(s.path(digest))
@@ -98,11 +109,7 @@ func (s Store) All() ([]v1.Hash, error) {
 	if err != nil {
 		return nil, err
 	}
-	all := make([]v1.Hash, len(entries))
-	for i, entry := range entries {
-		all[i] = v1.Hash{Algorithm: "sha256", Hex: entry.Name()}
-	}
-	return all, nil
+	return lists.Map(entries, func(entry os.DirEntry) v1.Hash { return v1.Hash{Algorithm: "sha256", Hex: entry.Name()} }), nil
 }
 
 // Put stores small content and returns its digest.

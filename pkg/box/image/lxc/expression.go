@@ -1,7 +1,9 @@
 package lxc
 
 import (
+	"cmp"
 	"fmt"
+	"slices"
 	"strings"
 	"unicode"
 )
@@ -36,13 +38,11 @@ func words(text string) (list []string, err error) {
 type parser struct{ words []string }
 
 func (p *parser) take(any ...string) bool {
-	for _, word := range any {
-		if len(p.words) > 0 && p.words[0] == word {
-			p.words = p.words[1:]
-			return true
-		}
+	if len(p.words) == 0 || !slices.Contains(any, p.words[0]) {
+		return false
 	}
-	return false
+	p.words = p.words[1:]
+	return true
 }
 
 func compile(text string) (expression, error) {
@@ -133,12 +133,7 @@ func (p *parser) value() (expression, error) {
 		given := e
 		var other expression
 		other, err = p.value()
-		e = func(v values) string {
-			if value := given(v); value != "" {
-				return value
-			}
-			return other(v)
-		}
+		e = func(v values) string { return cmp.Or(given(v), other(v)) }
 	}
 	return e, err
 }

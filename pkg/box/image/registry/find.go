@@ -97,6 +97,6 @@ func (c *Client) connectToPull(ctx context.Context, host string, ref name.Refere
 	if err != nil {
 		return nil, nil, err
 	}
-	t, err := c.connect(ctx, from.Context(), auth, transport.PullScope)
+	t, err := c.authenticate(ctx, from.Context().Registry, auth, from.Context().Scope(transport.PullScope))
 	return from, t, err
 }

@@ -81,11 +81,6 @@ func address(host string) netip.Addr {
 	return parsed
 }
 
-// connect returns a transport that has logged in at the repository's registry.
-func (c *Client) connect(ctx context.Context, repository name.Repository, auth authn.Authenticator, scope string) (http.RoundTripper, error) {
-	return c.authenticate(ctx, repository.Registry, auth, repository.Scope(scope))
-}
-
 // authenticate returns a transport that has logged in at a registry.
 func (c *Client) authenticate(ctx context.Context, registry name.Registry, auth authn.Authenticator, scopes ...string) (http.RoundTripper, error) {
 	host := registry.RegistryStr()
