@@ -99,17 +99,13 @@ func (t *tool) listBackups(flags *ucli.Context) error {
 	if len(ranges) == 0 {
 		return errors.New("there are no backups that can be restored")
 	}
-	var table strings.Builder
-	table.WriteString("STORE ID\tREVISIONS\tFROM\tTO\tSNAPSHOTS\tSIZE\tENCRYPTED\n")
+	table := tabwriter.NewWriter(t.Out, 0, 0, 2, ' ', 0)
+	_, _ = fmt.Fprintln(table, "STORE ID\tREVISIONS\tFROM\tTO\tSNAPSHOTS\tSIZE\tENCRYPTED") // Flush reports the error
 	for _, r := range ranges {
-		fmt.Fprintf(&table, "%s\t%d-%d\t%s\t%s\t%d\t%s\t%t\n",
+		_, _ = fmt.Fprintf(table, "%s\t%d-%d\t%s\t%s\t%d\t%s\t%t\n",
 			r.Store, r.From.Revision, r.To.Revision, stamp(r.From.Time), stamp(r.To.Time), r.Snapshots, printer.Bytes(r.Bytes), r.Encrypted)
 	}
-	out := tabwriter.NewWriter(t.Out, 0, 0, 2, ' ', 0)
-	if _, err := out.Write([]byte(table.String())); err != nil {
-		return err
-	}
-	return out.Flush()
+	return table.Flush()
 }
 
 func stamp(at time.Time) string { return at.UTC().Format(time.RFC3339Nano) }

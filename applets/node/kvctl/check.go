@@ -64,10 +64,7 @@ func (r *request) crowd(ctx context.Context, clients int) (stores []*clientv3.Cl
 	if len(found.Kvs) > 0 {
 		return nil, nil, exitcode.Errorf(exitcode.InvalidInput, "prefix %q has keys. Delete with '%s del --prefix %s' first", prefix, r.tool.Name, prefix)
 	}
-	options, err := connection(r.tool, r.Context)
-	if err != nil {
-		return nil, nil, err
-	}
+	options := r.dialOptions
 	closeAll = func() {
 		for _, store := range stores {
 			store.Close()
@@ -166,10 +163,7 @@ func checkDatascale(ctx context.Context, r *request) error {
 		return err
 	}
 	defer closeAll()
-	options, err := connection(r.tool, r.Context)
-	if err != nil {
-		return err
-	}
+	options := r.dialOptions
 	before, err := options.Metric(ctx, "process_resident_memory_bytes")
 	if err != nil {
 		return err

@@ -27,14 +27,12 @@ func (t *tool) alarm() *ucli.Command {
 			{
 				Name: "list", Usage: "List the alarms", Description: name + "list",
 				Action: t.short(operands{0, 0, "alarm list command accepts no arguments"}, func(ctx context.Context, r *request) error {
-					alarms, err := r.store.AlarmList(ctx)
-					return r.alarms(alarms, err)
+					return r.alarms(r.store.AlarmList(ctx))
 				}),
 			}, {
 				Name: "disarm", Usage: "Disarm all alarms", Description: name + "disarm",
 				Action: t.short(operands{0, 0, "alarm disarm command accepts no arguments"}, func(ctx context.Context, r *request) error {
-					alarms, err := r.store.AlarmDisarm(ctx, &clientv3.AlarmMember{})
-					return r.alarms(alarms, err)
+					return r.alarms(r.store.AlarmDisarm(ctx, &clientv3.AlarmMember{}))
 				}),
 			},
 		},
@@ -101,10 +99,7 @@ func (t *tool) moveLeader() *ucli.Command {
 			}
 			defer leader.Close()
 			response, err := leader.MoveLeader(ctx, target)
-			if err != nil {
-				return err
-			}
-			return r.out.Say((*pb.MoveLeaderResponse)(response), "Leadership transferred from %x to %x\n", id, target)
+			return r.confirm((*pb.MoveLeaderResponse)(response), err, fmt.Sprintf("Leadership transferred from %x to %x", id, target))
 		}),
 	}
 }
@@ -136,11 +131,9 @@ func (t *tool) downgrade() *ucli.Command {
 			command.ArgsUsage, command.Description = "VERSION", name+word+" 3.6"
 		}
 		command.Action = t.short(want, func(ctx context.Context, r *request) error {
-			version := ""
-			if want.min > 0 {
-				if version = r.args[0]; version == "" {
-					return exitcode.With(exitcode.BadArgs, errors.New("target version not provided"))
-				}
+			version := r.Args().First()
+			if want.min > 0 && version == "" {
+				return exitcode.With(exitcode.BadArgs, errors.New("target version not provided"))
 			}
 			response, err := r.store.Downgrade(ctx, action, version)
 			if err != nil {

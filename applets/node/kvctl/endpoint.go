@@ -10,10 +10,12 @@ import (
 	"time"
 
 	ucli "github.com/urfave/cli/v2"
+	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
 	clientv3 "go.etcd.io/etcd/client/v3"
 
 	"github.com/corebox-os/corebox/applets/node/kvctl/internal/printer"
+	"github.com/corebox-os/corebox/pkg/base/lists"
 	"github.com/corebox-os/corebox/pkg/kv/exitcode"
 )
 
@@ -84,19 +86,12 @@ func (r *request) endpoints(ctx context.Context) ([]string, error) {
 	if err != nil {
 		return nil, fmt.Errorf("failed to fetch endpoints from etcd cluster member list: %w", err)
 	}
-	var all []string
-	for _, m := range members.Members {
-		all = append(all, m.ClientURLs...)
-	}
-	return all, nil
+	return lists.FlatMap(members.Members, (*pb.Member).GetClientURLs), nil
 }
 
 // only connects to one endpoint and to no other.
 func (r *request) only(endpoint string) (*clientv3.Client, error) {
-	options, err := connection(r.tool, r.Context)
-	if err != nil {
-		return nil, err
-	}
+	options := r.dialOptions
 	options.Endpoints, options.Discovery.Domain = []string{endpoint}, ""
 	return options.Dial()
 }

@@ -82,13 +82,11 @@ func getOptions(flags *ucli.Context, args []string) (key string, options []clien
 	if err != nil {
 		return "", nil, err
 	}
-	serializable, err := isSerializable(flags)
+	mode, err := consistency(flags)
 	if err != nil {
 		return "", nil, err
 	}
-	if serializable {
-		options = append(options, clientv3.WithSerializable())
-	}
+	options = append(options, mode...)
 	sorted, err := order(flags.String("sort-by"), flags.String("order"))
 	if err != nil {
 		return "", nil, err
@@ -136,14 +134,14 @@ func keyRange(args []string, prefix, fromKey bool) (key string, options []client
 	return key, nil, nil
 }
 
-func isSerializable(flags *ucli.Context) (bool, error) {
+func consistency(flags *ucli.Context) ([]clientv3.OpOption, error) {
 	switch value := flags.String("consistency"); value {
 	case "s":
-		return true, nil
+		return []clientv3.OpOption{clientv3.WithSerializable()}, nil
 	case "l":
-		return false, nil
+		return nil, nil
 	default:
-		return false, exitcode.Errorf(exitcode.BadFeature, "unknown consistency flag %q", value)
+		return nil, exitcode.Errorf(exitcode.BadFeature, "unknown consistency flag %q", value)
 	}
 }
 

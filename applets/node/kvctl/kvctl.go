@@ -41,8 +41,8 @@ func (t *tool) end(err error) error {
 	if err == nil {
 		return nil
 	}
-	var coded *exitcode.Error
-	if !errors.As(err, &coded) {
+	coded, isCoded := errors.AsType[*exitcode.Error](err)
+	if !isCoded {
 		return cli.ExitWith(exitcode.Failure, err) // help, or a wrong command line
 	}
 	t.Out.Flush()

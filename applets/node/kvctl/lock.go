@@ -61,7 +61,7 @@ func lock(ctx context.Context, r *request) (err error) {
 		}
 	}()
 	if len(r.args) > 1 {
-		return locked(mutex, r.args[1:])
+		return exitStatus(lockedCommand(mutex, r.args[1:]).Run())
 	}
 	key, err := r.store.Get(ctx, mutex.Key())
 	if err != nil {
@@ -87,11 +87,7 @@ func (r *request) hold(ctx context.Context, session *concurrency.Session, key *c
 	}
 }
 
-// locked runs a program that knows which lock it has. Its exit code becomes ours.
-func locked(mutex *concurrency.Mutex, program []string) error {
-	return exitStatus(lockedCommand(mutex, program).Run())
-}
-
+// lockedCommand returns a program that knows which lock it has.
 func lockedCommand(mutex *concurrency.Mutex, program []string) *exec.Cmd {
 	cmd := exec.Command(program[0], program[1:]...)
 	cmd.Env = append(os.Environ(), "ETCD_LOCK_KEY="+mutex.Key(), fmt.Sprintf("ETCD_LOCK_REV=%d", mutex.Header().Revision))
@@ -99,6 +95,7 @@ func lockedCommand(mutex *concurrency.Mutex, program []string) *exec.Cmd {
 	return cmd
 }
 
+// exitStatus makes a program's exit code ours.
 func exitStatus(err error) error {
 	if ended, ok := errors.AsType[*exec.ExitError](err); ok {
 		return &exitcode.Error{Code: cli.ExitCode(ended.ProcessState), Err: err}

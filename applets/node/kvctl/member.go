@@ -7,7 +7,6 @@ import (
 
 	ucli "github.com/urfave/cli/v2"
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
-	clientv3 "go.etcd.io/etcd/client/v3"
 
 	"github.com/corebox-os/corebox/pkg/kv/exitcode"
 )
@@ -77,13 +76,9 @@ func memberAction(done string, change func(context.Context, *request, uint64) (c
 }
 
 func memberList(ctx context.Context, r *request) error {
-	serializable, err := isSerializable(r.Context)
+	options, err := consistency(r.Context)
 	if err != nil {
 		return err
-	}
-	var options []clientv3.OpOption
-	if serializable {
-		options = append(options, clientv3.WithSerializable())
 	}
 	members, err := r.store.MemberList(ctx, options...)
 	if err != nil {

@@ -32,7 +32,7 @@ func (t *tool) makeMirror() *ucli.Command {
 	}
 }
 
-func makeMirror(ctx context.Context, r *request) error {
+func makeMirror(ctx context.Context, r *request) (err error) {
 	m := &mirror.Mirror{From: r.store, Prefix: r.String("prefix"), Instead: r.String("dest-prefix"), Rev: r.Int64("rev"), MaxOps: int(r.Uint("max-txn-ops"))}
 	switch {
 	case r.Bool("no-dest-prefix") && m.Instead != "":
@@ -40,10 +40,7 @@ func makeMirror(ctx context.Context, r *request) error {
 	case !r.Bool("no-dest-prefix") && m.Instead == "":
 		m.Instead = m.Prefix
 	}
-	options, err := connection(r.tool, r.Context)
-	if err != nil {
-		return err
-	}
+	options := r.dialOptions
 	options.Endpoints, options.Discovery.Domain = r.args, ""
 	options.Route = nil
 	options.CACert, options.Cert, options.Key = r.String("dest-cacert"), r.String("dest-cert"), r.String("dest-key")

@@ -62,10 +62,7 @@ func quotaSet(ctx context.Context, r *request) error {
 
 // quotaList asks a member for what is used, since nobody else counts the bytes.
 func quotaList(ctx context.Context, r *request) error {
-	options, err := connection(r.tool, r.Context)
-	if err != nil {
-		return err
-	}
+	options := r.dialOptions
 	limits, err := r.store.Get(ctx, quota.Space, clientv3.WithPrefix())
 	if err != nil {
 		return err

@@ -16,6 +16,7 @@ import (
 	"github.com/corebox-os/corebox/pkg/base/cli"
 	"github.com/corebox-os/corebox/pkg/cluster/contexts"
 	"github.com/corebox-os/corebox/pkg/kv/exitcode"
+	"github.com/corebox-os/corebox/pkg/kv/remote"
 	"github.com/corebox-os/corebox/pkg/kv/scan"
 )
 
@@ -33,6 +34,8 @@ type request struct {
 	args  []string
 	store *clientv3.Client
 	out   *printer.Printer
+
+	dialOptions remote.Options // from which store was made; Dial changes them, so further clients take a copy
 }
 
 type action func(context.Context, *request) error
@@ -69,6 +72,14 @@ func (t *tool) short(want operands, do action) ucli.ActionFunc {
 		defer cancel()
 		return do(ctx, r)
 	})
+}
+
+// confirm takes the result of a change. People get a line of text instead of the response.
+func (r *request) confirm(response changed, err error, text string) error {
+	if err != nil {
+		return err
+	}
+	return r.out.Say(response, "%s\n", text)
 }
 
 // within gives one request the time that it may take.
@@ -134,6 +145,7 @@ func (t *tool) connected(want operands, do action) ucli.ActionFunc {
 		if err != nil {
 			return err
 		}
+		r.dialOptions = *options
 		if r.store, err = options.Dial(); err != nil {
 			return exitcode.With(exitcode.Failure, err)
 		}

@@ -38,10 +38,7 @@ func (t *tool) user() *ucli.Command {
 				Name: "delete", ArgsUsage: "NAME", Usage: "Delete a user", Description: name + "delete alice",
 				Action: t.short(one("delete"), func(ctx context.Context, r *request) error {
 					response, err := r.store.UserDelete(ctx, r.args[0])
-					if err != nil {
-						return err
-					}
-					return r.out.Say((*pb.AuthUserDeleteResponse)(response), "User %s deleted\n", r.args[0])
+					return r.confirm((*pb.AuthUserDeleteResponse)(response), err, "User "+r.args[0]+" deleted")
 				}),
 			}, {
 				Name: "get", ArgsUsage: "NAME", Usage: "Print the roles of a user", Description: name + "get alice --detail",
@@ -67,28 +64,19 @@ func (t *tool) user() *ucli.Command {
 					ctx, cancel := r.within(ctx)
 					defer cancel()
 					response, err := r.store.UserChangePassword(ctx, r.args[0], password)
-					if err != nil {
-						return err
-					}
-					return r.out.Say((*pb.AuthUserChangePasswordResponse)(response), "Password updated\n")
+					return r.confirm((*pb.AuthUserChangePasswordResponse)(response), err, "Password updated")
 				}),
 			}, {
 				Name: "grant-role", ArgsUsage: "NAME ROLE", Usage: "Grant a role to a user", Description: name + "grant-role alice web",
 				Action: t.short(operands{2, 2, "user grant command requires user name and role name as its argument"}, func(ctx context.Context, r *request) error {
 					response, err := r.store.UserGrantRole(ctx, r.args[0], r.args[1])
-					if err != nil {
-						return err
-					}
-					return r.out.Say((*pb.AuthUserGrantRoleResponse)(response), "Role %s is granted to user %s\n", r.args[1], r.args[0])
+					return r.confirm((*pb.AuthUserGrantRoleResponse)(response), err, "Role "+r.args[1]+" is granted to user "+r.args[0])
 				}),
 			}, {
 				Name: "revoke-role", ArgsUsage: "NAME ROLE", Usage: "Revoke a role from a user", Description: name + "revoke-role alice web",
 				Action: t.short(operands{2, 2, "user revoke-role requires user name and role name as its argument"}, func(ctx context.Context, r *request) error {
 					response, err := r.store.UserRevokeRole(ctx, r.args[0], r.args[1])
-					if err != nil {
-						return err
-					}
-					return r.out.Say((*pb.AuthUserRevokeRoleResponse)(response), "Role %s is revoked from user %s\n", r.args[1], r.args[0])
+					return r.confirm((*pb.AuthUserRevokeRoleResponse)(response), err, "Role "+r.args[1]+" is revoked from user "+r.args[0])
 				}),
 			},
 		},
@@ -114,10 +102,7 @@ func userAdd(ctx context.Context, r *request) error {
 	ctx, cancel := r.within(ctx)
 	defer cancel()
 	response, err := r.store.UserAddWithOptions(ctx, user, password, &clientv3.UserAddOptions{NoPassword: r.Bool("no-password")})
-	if err != nil {
-		return err
-	}
-	return r.out.Say((*pb.AuthUserAddResponse)(response), "User %s created\n", user)
+	return r.confirm((*pb.AuthUserAddResponse)(response), err, "User "+user+" created")
 }
 
 // newPassword asks for a password twice, or reads a line of standard input, which may be

@@ -90,19 +90,13 @@ func (t *tool) role() *ucli.Command {
 				Name: "add", ArgsUsage: "ROLE", Usage: "Create a role without permissions", Description: name + "add web",
 				Action: t.short(one("add"), func(ctx context.Context, r *request) error {
 					response, err := r.store.RoleAdd(ctx, r.args[0])
-					if err != nil {
-						return err
-					}
-					return r.out.Say((*pb.AuthRoleAddResponse)(response), "Role %s created\n", r.args[0])
+					return r.confirm((*pb.AuthRoleAddResponse)(response), err, "Role "+r.args[0]+" created")
 				}),
 			}, {
 				Name: "delete", ArgsUsage: "ROLE", Usage: "Delete a role", Description: name + "delete web",
 				Action: t.short(one("delete"), func(ctx context.Context, r *request) error {
 					response, err := r.store.RoleDelete(ctx, r.args[0])
-					if err != nil {
-						return err
-					}
-					return r.out.Say((*pb.AuthRoleDeleteResponse)(response), "Role %s deleted\n", r.args[0])
+					return r.confirm((*pb.AuthRoleDeleteResponse)(response), err, "Role "+r.args[0]+" deleted")
 				}),
 			}, {
 				Name: "get", ArgsUsage: "ROLE", Usage: "Print the permissions of a role", Description: name + "get web",
@@ -152,18 +146,11 @@ func roleGrant(ctx context.Context, r *request) error {
 		return err
 	}
 	response, err := r.store.RoleGrantPermission(ctx, r.args[0], key, end, clientv3.PermissionType(kind))
-	if err != nil {
-		return err
-	}
-	return r.out.Say((*pb.AuthRoleGrantPermissionResponse)(response), "Role %s updated\n", r.args[0])
+	return r.confirm((*pb.AuthRoleGrantPermissionResponse)(response), err, "Role "+r.args[0]+" updated")
 }
 
 func roleRevoke(ctx context.Context, r *request) error {
 	key, end, err := r.permissionRange(r.args[1:])
-	if err != nil {
-		return err
-	}
-	response, err := r.store.RoleRevokePermission(ctx, r.args[0], key, end)
 	if err != nil {
 		return err
 	}
@@ -174,7 +161,8 @@ func roleRevoke(ctx context.Context, r *request) error {
 	case "\x00":
 		what = fmt.Sprintf("range [%s, <open ended>", r.args[1])
 	}
-	return r.out.Say((*pb.AuthRoleRevokePermissionResponse)(response), "Permission of %s is revoked from role %s\n", what, r.args[0])
+	response, err := r.store.RoleRevokePermission(ctx, r.args[0], key, end)
+	return r.confirm((*pb.AuthRoleRevokePermissionResponse)(response), err, "Permission of "+what+" is revoked from role "+r.args[0])
 }
 
 // permissionRange reads KEY [RANGE-END] with --prefix and --from-key. An end of one zero

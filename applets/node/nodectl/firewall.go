@@ -154,8 +154,5 @@ func ruleNote(r provision.FirewallRule, clusterPorts []uint16, tunnelPort uint16
 }
 
 func shortList(items []string) string {
-	if len(items) == 0 {
-		return "none"
-	}
-	return series.Brief(items, 5, ", ")
+	return cmp.Or(series.Brief(items, 5, ", "), "none")
 }

@@ -82,6 +82,14 @@ func (g groupVerbs) withClient(action func(*ucli.Context, *apps.Client, string) 
 	}
 }
 
+// withOperatorClient is WithClient for a command that only an operator may run.
+func withOperatorClient(command *appverb.Command, ctx *ucli.Context, use func(*apps.Client) error) error {
+	if _, err := ctl.OperatorAccess(ctx); err != nil {
+		return err
+	}
+	return command.WithClient(ctx, use)
+}
+
 // requireFile refuses options that only make sense together with -f FILE.
 func requireFile(ctx *ucli.Context) error {
 	if ctx.String("file") == "" && slices.ContainsFunc([]string{"file", "files-dir", "env-file", "profile"}, ctx.IsSet) {

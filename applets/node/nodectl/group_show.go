@@ -16,6 +16,7 @@ import (
 	"github.com/corebox-os/corebox/pkg/app/client/apps"
 	"github.com/corebox-os/corebox/pkg/app/client/catalog"
 	"github.com/corebox-os/corebox/pkg/app/store/records"
+	"github.com/corebox-os/corebox/pkg/base/lists"
 	"github.com/corebox-os/corebox/pkg/cluster/local"
 	"github.com/corebox-os/corebox/pkg/control/rollout"
 )
@@ -78,11 +79,11 @@ func (g groupVerbs) status(ctx *ucli.Context, client *apps.Client, name string) 
 	if err != nil {
 		return err
 	}
-	i := slices.IndexFunc(list, func(s rollout.Status) bool { return s.Name == name })
-	if i < 0 {
+	s, found := lists.Find(list, func(s rollout.Status) bool { return s.Name == name })
+	if !found {
 		return records.UnknownError(name)
 	}
-	s, asJSON := list[i], ctx.String("output") == "json"
+	asJSON := ctx.String("output") == "json"
 	if ctx.Bool("wait") && !asJSON {
 		return client.Rollouts().Follow(ctx.Context, name, s.Target.Number)
 	} else if ctx.Bool("wait") {

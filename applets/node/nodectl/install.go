@@ -180,10 +180,8 @@ func (v installVerb) checkOptions() error {
 	if isApart && ctl.HasCredentialsOption(v.Call, v.ctx) {
 		return cli.Usagef("--credentials names a cluster to join, so it cannot be combined with --new-cluster or --no-cluster")
 	}
-	for _, other := range []string{"new-cluster", "context", "subnet"} {
-		if err := ctl.Exclusive(v.ctx, "no-cluster", other); err != nil {
-			return err
-		}
+	if err := ctl.Exclusive(v.ctx, "no-cluster", "new-cluster", "context", "subnet"); err != nil {
+		return err
 	}
 	return ctl.Exclusive(v.ctx, "new-cluster", "context")
 }

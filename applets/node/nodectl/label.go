@@ -75,10 +75,7 @@ func (c clusterVerbs) label(ctx *ucli.Context) error {
 // proposeLabels returns the chosen nodes. It fails unless the groups may lose those that the change takes from them.
 // The time limit is not for the question.
 func (c clusterVerbs) proposeLabels(ctx *ucli.Context, order labelOrder) (names []string, err error) {
-	if _, err := ctl.OperatorAccess(ctx); err != nil {
-		return nil, err
-	}
-	err = newGroupVerbs(c.Call, nil).WithClient(ctx, func(client *apps.Client) error {
+	err = withOperatorClient(newGroupVerbs(c.Call, nil).Command, ctx, func(client *apps.Client) error {
 		call, cancel := context.WithTimeout(ctx.Context, ctx.Duration("timeout"))
 		defer cancel()
 		entries, _, err := registry.List(call, client.Store)

@@ -219,8 +219,10 @@ func (g groupVerbs) revokeKeys(c loginsCall) error {
 	}
 	var ending, needed appplan.NodeSentences
 	for _, node := range c.ask(keys...) {
-		for _, l := range loginsBy(keys, node) {
-			ending.Addf(node.Node, "%s loses the login as %s, which it has through %s", l.Credential(), l.User, l.Through)
+		for _, l := range node.All {
+			if slices.Contains(keys, l.Key) {
+				ending.Addf(node.Node, "%s loses the login as %s, which it has through %s", l.Credential(), l.User, l.Through)
+			}
 		}
 		for _, key := range node.Needed {
 			needed.Addf(node.Node, "%s is the last key of an administrator", key)
@@ -266,10 +268,6 @@ func lastWayIn(all []plan.Login, keys, groups []string) (group string) {
 		return ""
 	}
 	return group
-}
-
-func loginsBy(keys []string, node apps.NodeLogins) []plan.Login {
-	return slices.DeleteFunc(slices.Clone(node.All), func(l plan.Login) bool { return !slices.Contains(keys, l.Key) })
 }
 
 // sayAwaited names the nodes that count as up.

@@ -111,30 +111,26 @@ func (c netbootVerbs) configOf(ctx *ucli.Context, a netboot.Approval) ([]byte, e
 
 // checkJoin finds now what would otherwise fail after a disk has been erased.
 func checkJoin(ctx *ucli.Context, name string) error {
+	isTaken := false
 	err := asNetbootOperator(ctx.Context, ctx, func(call context.Context, a authority.Authority) error {
 		_, err := a.Tickets(call)
 		if err != nil || name == "" {
 			return err
 		}
 		_, _, err = registry.Get(call, a.Store, name)
-		if err == nil {
-			return nameTakenError(name)
-		}
+		isTaken = err == nil
 		if errors.As(err, new(registry.UnknownError)) {
 			return nil
 		}
 		return err
 	})
-	if err == nil || errors.As(err, new(nameTakenError)) {
-		return err
+	if err != nil {
+		return fmt.Errorf("cannot make join tokens: %w; to install without joining, pass --no-join", err)
 	}
-	return fmt.Errorf("cannot make join tokens: %w; to install without joining, pass --no-join", err)
-}
-
-type nameTakenError string
-
-func (name nameTakenError) Error() string {
-	return fmt.Sprintf("the name %s is taken: choose another, or run 'sudo nodectl remove %[1]s' first", string(name))
+	if isTaken {
+		return fmt.Errorf("the name %s is taken: choose another, or run 'sudo nodectl remove %[1]s' first", name)
+	}
+	return nil
 }
 
 // checkPromised refuses a name that another host is about to get.

@@ -99,7 +99,7 @@ func unitCommands(c *cli.Call) []*ucli.Command {
 			Action: func(*ucli.Context) error { return fallBack(c) },
 		}, {
 			Name: "resolv", Hidden: true, Usage: "Write resolv.conf from the network's DNS servers (run by corebox-resolv.service)", Description: "nodectl resolv",
-			Action: func(*ucli.Context) error { return writeResolv() },
+			Action: func(*ucli.Context) error { return resolv.Update("/") },
 		},
 	}
 }
@@ -129,8 +129,4 @@ func status(c *cli.Call, format string) error {
 		return printArguments(c, *s.Arguments)
 	}
 	return nil
-}
-
-func writeResolv() error {
-	return resolv.Update("/")
 }

@@ -56,13 +56,8 @@ func (c clusterVerbs) problemCommands() []*ucli.Command {
 }
 
 // readProblems falls back to what a node finds by itself. It returns that together with the error.
-func readProblems(ctx *ucli.Context, timeout time.Duration) ([]overview.Problem, error) {
-	problems, _, err := awaitProblems(ctx, timeout, 0)
-	return problems, err
-}
-
-// awaitProblems is readProblems with some patience for the nodes that have only just started. It names those that still are.
-func awaitProblems(ctx *ucli.Context, timeout, patience time.Duration) (problems []overview.Problem, starting []string, err error) {
+// It has some patience for the nodes that have only just started, and names those that still are.
+func readProblems(ctx *ucli.Context, timeout, patience time.Duration) (problems []overview.Problem, starting []string, err error) {
 	read := func(store *clientv3.Client) error {
 		call, cancel := context.WithTimeout(ctx.Context, timeout)
 		defer cancel()
@@ -104,7 +99,7 @@ func problemLines(problems []overview.Problem) string {
 
 // briefProblems is empty if all is well. It never fails, because it comes beside other work.
 func briefProblems(ctx *ucli.Context, limit int, timeout time.Duration) string {
-	problems, err := readProblems(ctx, timeout)
+	problems, _, err := readProblems(ctx, timeout, 0)
 	text := problemLines(problems[:min(len(problems), limit)])
 	if len(problems) > limit {
 		text += fmt.Sprintf("and %d more\n", len(problems)-limit)
@@ -123,7 +118,7 @@ func (c clusterVerbs) problems(ctx *ucli.Context) error {
 		_, err := c.Out.WriteString(briefProblems(ctx, briefLines, briefTimeout))
 		return err
 	}
-	problems, starting, err := awaitProblems(ctx, ctx.Duration("timeout"), ctx.Duration("timeout"))
+	problems, starting, err := readProblems(ctx, ctx.Duration("timeout"), ctx.Duration("timeout"))
 	if len(starting) > 0 {
 		c.note("these nodes have only just started, so not all of their problems are known yet: %s", strings.Join(starting, ", "))
 	}

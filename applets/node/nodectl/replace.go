@@ -128,10 +128,7 @@ func (v *replaceVerb) run() (err error) {
 }
 
 func (v *replaceVerb) propose() (p *apps.Procedure, err error) {
-	if _, err := ctl.OperatorAccess(v.ctx); err != nil {
-		return nil, err
-	}
-	err = v.WithClient(v.ctx, func(client *apps.Client) (err error) {
+	err = withOperatorClient(v.Command, v.ctx, func(client *apps.Client) (err error) {
 		p, err = client.PlanReplacement(v.ctx.Context, v.request)
 		if err != nil {
 			return err
@@ -162,10 +159,7 @@ func (v *replaceVerb) proposeLost() (p *apps.Procedure, err error) {
 
 func (v *replaceVerb) connected(announce bool, use func(*apps.Client) error) error {
 	return ctl.OnContext(v.Call, v.ctx, v.cluster, announce, func(ctx *ucli.Context) error {
-		if _, err := ctl.OperatorAccess(ctx); err != nil {
-			return err
-		}
-		return v.WithClient(ctx, use)
+		return withOperatorClient(v.Command, ctx, use)
 	})
 }
 

@@ -164,9 +164,8 @@ func networkValues(dir, key string) (values []string) {
 	return values
 }
 
-func dnsServersIn(dir string) (servers []string) {
-	servers = lists.AppendNew(servers, networkValues(dir, "DNS")...)
-	return servers
+func dnsServersIn(dir string) []string {
+	return lists.AppendNew([]string(nil), networkValues(dir, "DNS")...)
 }
 
 func namesIPv4Gateway(dir string) bool {

@@ -153,10 +153,7 @@ func isEchoed(value []byte) bool {
 
 // secretSettings checks the options, and returns a function that applies those that were given.
 func secretSettings(ctx *ucli.Context) (func(*authority.SecretSpec), error) {
-	if err := cmp.Or(ctl.Exclusive(ctx, "all", "selector"), ctl.Exclusive(ctx, "keep-value", "file")); err != nil {
-		return nil, err
-	}
-	if err := cmp.Or(ctl.Exclusive(ctx, "no-nodes", "selector"), ctl.Exclusive(ctx, "no-nodes", "all")); err != nil {
+	if err := cmp.Or(ctl.Exclusive(ctx, "all", "selector"), ctl.Exclusive(ctx, "keep-value", "file"), ctl.Exclusive(ctx, "no-nodes", "selector", "all")); err != nil {
 		return nil, err
 	}
 	terms := ctx.String("selector")

@@ -11,6 +11,7 @@ import (
 
 	"github.com/corebox-os/corebox/applets/internal/ctl"
 	"github.com/corebox-os/corebox/pkg/app/client/apps"
+	"github.com/corebox-os/corebox/pkg/base/lists"
 	"github.com/corebox-os/corebox/pkg/cluster/authority"
 	"github.com/corebox-os/corebox/pkg/cluster/registry"
 )
@@ -22,10 +23,7 @@ func (c secretVerbs) usersOf(ctx *ucli.Context, secret string) (users []apps.Sec
 	if ctx.Bool("force") {
 		return nil, nil
 	}
-	if _, err := ctl.OperatorAccess(ctx); err != nil {
-		return nil, err
-	}
-	err = newGroupVerbs(c.Call, nil).WithClient(ctx, func(client *apps.Client) (err error) {
+	err = withOperatorClient(newGroupVerbs(c.Call, nil).Command, ctx, func(client *apps.Client) (err error) {
 		call, cancel := context.WithTimeout(ctx.Context, ctx.Duration("timeout"))
 		defer cancel()
 		users, err = client.SecretUsers(call, secret)
@@ -38,9 +36,7 @@ func refuseDeletion(secret string, users []apps.SecretUser) error {
 	var names, remedies []string
 	for _, user := range users {
 		names = append(names, user.Name)
-		if remedy := cmp.Or(user.Remedy, "deploy without it"); !slices.Contains(remedies, remedy) {
-			remedies = append(remedies, remedy)
-		}
+		remedies = lists.AppendNew(remedies, cmp.Or(user.Remedy, "deploy without it"))
 	}
 	if len(names) == 0 {
 		return nil

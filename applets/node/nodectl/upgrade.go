@@ -141,7 +141,7 @@ func (c inspectVerbs) upgrade(ctx *ucli.Context) error {
 	}
 	return withSite(ctx, func(site upgrade.Site) error {
 		if showsProblems && site.Replicas() != nil {
-			o.Problems, _ = readProblems(ctx, 5*time.Second) // they only add a warning, and an upgrade may be what repairs the store
+			o.Problems, _, _ = readProblems(ctx, 5*time.Second, 0) // they only add a warning, and an upgrade may be what repairs the store
 		}
 		untilSignal, stop := signal.NotifyContext(ctx.Context, os.Interrupt, syscall.SIGTERM)
 		defer stop()

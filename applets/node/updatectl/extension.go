@@ -83,10 +83,8 @@ func (s *session) listExtensions() error {
 	for _, e := range all {
 		fmt.Fprintf(&text, "%-16s %-10s %sB\n", e.Name, e.State, size.HumanSI(uint64(e.Size)))
 	}
-	if all == nil {
-		all = []agent.ExtensionStatus{} // JSON gets a list, not null
-	}
-	if err := emit(s, all, text.String()); err != nil {
+	list := append([]agent.ExtensionStatus{}, all...) // JSON gets a list, not null
+	if err := emit(s, list, text.String()); err != nil {
 		return err
 	}
 	return listErr // AFTER those that could be listed

@@ -20,9 +20,7 @@ type meter struct {
 	open bool // the cursor stands behind a bar
 }
 
-func isTerminal(fd int) bool { return term.IsTerminal(fd) }
-
-func newMeter(out io.Writer) *meter { return &meter{out: out, bar: isTerminal(2)} }
+func newMeter(out io.Writer) *meter { return &meter{out: out, bar: term.IsTerminal(2)} }
 
 func (m *meter) show(s control.Status) {
 	line := headline(s)

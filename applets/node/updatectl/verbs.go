@@ -10,6 +10,8 @@ import (
 	"github.com/corebox-os/corebox/pkg/update/agent"
 	"github.com/corebox-os/corebox/pkg/update/control"
 	"github.com/corebox-os/corebox/pkg/update/manifest"
+
+	"golang.org/x/term"
 )
 
 func (s *session) status() error {
@@ -131,7 +133,7 @@ func (s *session) follow(command control.Command) error {
 func (s *session) watch() error {
 	var printErr error
 	meter := newMeter(s.Out)
-	meter.bar = isTerminal(1)
+	meter.bar = term.IsTerminal(1)
 	err := s.client.Watch(s.ctx, func(status control.Status) bool {
 		if s.json {
 			printErr = emit(s, status, "")

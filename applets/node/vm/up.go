@@ -43,7 +43,7 @@ func override(flags *ucli.Context, s *vm.Settings) (err error) {
 			*value = flags.Int(name)
 		}
 	}
-	for name, value := range map[string]*bool{"cluster": &s.Cluster, "no-cluster": &s.NoCluster, "offline": &s.Offline, "secure": &s.Secure} {
+	for name, value := range map[string]*bool{"cluster": &s.Cluster, "no-cluster": &s.NoCluster, "offline": &s.Offline, "secure": &s.Secure, "bios": &s.BIOS} {
 		if flags.IsSet(name) {
 			*value = flags.Bool(name)
 		}
@@ -60,9 +60,6 @@ func override(flags *ucli.Context, s *vm.Settings) (err error) {
 	}
 	if flags.IsSet("accel") {
 		s.Accel = flags.String("accel")
-	}
-	if flags.IsSet("bios") {
-		s.BIOS = flags.Bool("bios")
 	}
 	if flags.IsSet("publish") {
 		s.Publish = slices.Compact(slices.Sorted(slices.Values(flags.IntSlice("publish"))))

@@ -5,6 +5,7 @@ package folder
 import (
 	"bytes"
 	"context"
+	"strings"
 
 	clientv3 "go.etcd.io/etcd/client/v3"
 )
@@ -64,14 +65,8 @@ type Drawer struct {
 
 // Lines returns what a key adds to the drawing: folders that are new, and its own name.
 func (d *Drawer) Lines(key string) []string {
-	var folders []string
-	for {
-		slash := bytes.IndexByte([]byte(key), '/')
-		if slash < 0 {
-			break
-		}
-		folders, key = append(folders, key[:slash+1]), key[slash+1:]
-	}
+	parts := strings.SplitAfter(key, "/")
+	folders, name := parts[:len(parts)-1], parts[len(parts)-1]
 	same := 0
 	for same < min(len(folders), len(d.folders)) && folders[same] == d.folders[same] {
 		same++
@@ -80,8 +75,8 @@ func (d *Drawer) Lines(key string) []string {
 	for i := same; i < len(folders); i++ {
 		lines = append(lines, indent(i)+folders[i])
 	}
-	if key != "" {
-		lines = append(lines, indent(len(folders))+key)
+	if name != "" {
+		lines = append(lines, indent(len(folders))+name)
 	}
 	d.folders = folders
 	return lines

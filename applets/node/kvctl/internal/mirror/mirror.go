@@ -7,6 +7,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"strings"
 	"sync/atomic"
 
@@ -132,13 +133,11 @@ func (m *Mirror) commit(ctx context.Context, ops []clientv3.Op) error {
 	if err != nil {
 		return err
 	}
-	for len(ops) > 0 {
-		n := min(len(ops), max(m.MaxOps, 1))
-		if _, err := m.To.Txn(ctx).Then(ops[:n]...).Commit(); err != nil {
+	for some := range slices.Chunk(ops, max(m.MaxOps, 1)) {
+		if _, err := m.To.Txn(ctx).Then(some...).Commit(); err != nil {
 			return err
 		}
-		m.copied.Add(int64(n))
-		ops = ops[n:]
+		m.copied.Add(int64(len(some)))
 	}
 	return nil
 }

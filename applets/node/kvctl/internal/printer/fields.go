@@ -13,15 +13,15 @@ func (p *Printer) fields(response any) error {
 	switch r := response.(type) {
 	case *clientv3.LeaseGrantResponse:
 		p.header(r.ResponseHeader)
-		p.lease(r.ID)
+		p.lease("ID", r.ID)
 		p.field("TTL", r.TTL)
 	case *clientv3.LeaseKeepAliveResponse:
 		p.header(r.ResponseHeader)
-		p.lease(r.ID)
+		p.lease("ID", r.ID)
 		p.field("TTL", r.TTL)
 	case *clientv3.LeaseTimeToLiveResponse:
 		p.header(r.ResponseHeader)
-		p.lease(r.ID)
+		p.lease("ID", r.ID)
 		p.field("TTL", r.TTL)
 		p.field("GrantedTTL", r.GrantedTTL)
 		for _, key := range r.Keys {
@@ -30,7 +30,7 @@ func (p *Printer) fields(response any) error {
 	case *clientv3.LeaseLeasesResponse:
 		p.header(r.ResponseHeader)
 		for _, lease := range r.Leases {
-			p.lease(lease.ID)
+			p.lease("ID", lease.ID)
 		}
 	case *clientv3.WatchResponse:
 		p.header(r.Header)
@@ -131,11 +131,7 @@ func (p *Printer) keyValue(prefix string, kv *mvccpb.KeyValue) {
 	p.field(prefix+"ModRevision", kv.GetModRevision())
 	p.field(prefix+"Version", kv.GetVersion())
 	p.quoted(prefix+"Value", kv.GetValue())
-	if p.hex {
-		p.field(prefix+"Lease", fmt.Sprintf("%016x", kv.GetLease()))
-	} else {
-		p.field(prefix+"Lease", kv.GetLease())
-	}
+	p.lease(prefix+"Lease", clientv3.LeaseID(kv.GetLease()))
 }
 
 func (p *Printer) member(m *pb.Member) {
@@ -163,11 +159,11 @@ func (p *Printer) id(name string, id uint64) {
 	}
 }
 
-func (p *Printer) lease(id clientv3.LeaseID) {
+func (p *Printer) lease(name string, id clientv3.LeaseID) {
 	if p.hex {
-		p.field("ID", fmt.Sprintf("%016x", int64(id)))
+		p.field(name, fmt.Sprintf("%016x", int64(id)))
 	} else {
-		p.field("ID", int64(id))
+		p.field(name, int64(id))
 	}
 }
 
