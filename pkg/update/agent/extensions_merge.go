@@ -10,6 +10,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/corebox-os/corebox/pkg/base/lists"
 	"github.com/corebox-os/corebox/pkg/disk/extension"
 	"github.com/corebox-os/corebox/pkg/update/config"
 )
@@ -158,10 +159,7 @@ func (x Extensions) merge(added, removed extension.Catalog) error {
 }
 
 func (x Extensions) forUnits(extensions extension.Catalog, verb ...string) error {
-	var units []string
-	for _, e := range extensions {
-		units = append(units, e.Units...)
-	}
+	units := lists.FlatMap(extensions, func(e extension.Extension) []string { return e.Units })
 	if len(units) == 0 {
 		return nil
 	}

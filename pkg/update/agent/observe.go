@@ -1,6 +1,7 @@
 package agent
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"reflect"
@@ -23,12 +24,8 @@ func (a *agent) observe(ctx context.Context) (err error) {
 		a.booted = !a.Host.Booting(ctx)
 	}
 	c, err := config.Load(a.Root)
-	if a.record.Channel != "" {
-		c.Channel = a.record.Channel
-	}
-	if a.record.Pin != "" {
-		c.Pin = a.record.Pin
-	}
+	c.Channel = cmp.Or(a.record.Channel, c.Channel)
+	c.Pin = cmp.Or(a.record.Pin, c.Pin)
 	if (Extensions{Root: a.Root}).exists(updateFirstMark) {
 		c.Windows = nil
 	}
@@ -71,6 +68,14 @@ func (a *agent) booting() bool {
 // onTrial includes the moment between a rejection and its reboot.
 func (a *agent) onTrial() bool { return a.slots.Running.Status != bootdisk.Good }
 
+// textOf returns the text of the error of one type in err, or "".
+func textOf[T error](err error) string {
+	if found, ok := errors.AsType[T](err); ok {
+		return found.Error()
+	}
+	return ""
+}
+
 func (a *agent) facts() plan.Facts {
 	f := plan.Facts{
 		Now: a.now(), Config: a.config, Invalid: a.configErr != nil,
@@ -81,18 +86,9 @@ func (a *agent) facts() plan.Facts {
 		Drained: a.record.Drained, Resuming: a.record.Resume != nil,
 		CheckAt: a.checks.next, RetryAt: a.steps.next, ResumeAt: a.resumes.next, UnlockAt: a.unlocks.next, ReportAt: a.reports.next,
 	}
-	if refusal, ok := errors.AsType[lock.Refusal](a.steps.err); ok {
-		f.Refused = refusal.Error()
-	}
-	if unanswered, ok := errors.AsType[unansweredError](a.steps.err); ok {
-		f.Refused = unanswered.Error()
-	}
-	if refusal, ok := errors.AsType[permitRefusal](a.steps.err); ok {
-		f.Denied = refusal.Error()
-	}
-	if notNow, ok := errors.AsType[deferral](a.steps.err); ok {
-		f.Deferred = notNow.Error()
-	}
+	f.Refused = cmp.Or(textOf[unansweredError](a.steps.err), textOf[lock.Refusal](a.steps.err))
+	f.Denied = textOf[permitRefusal](a.steps.err)
+	f.Deferred = textOf[deferral](a.steps.err)
 	if u := a.record.Update; u != nil {
 		f.Version, f.Requested, f.Offline, f.Urgency = u.Image.Version, u.Requested, u.offline(), u.Urgency
 		f.Task = a.runningTask()

@@ -7,11 +7,8 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
-	"slices"
-	"strings"
 	"time"
 
-	"github.com/corebox-os/corebox/pkg/disk/kargs"
 	"github.com/corebox-os/corebox/pkg/update/manifest"
 )
 
@@ -22,8 +19,7 @@ func (a *agent) loadPlatform() error {
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return fmt.Errorf("cannot find this node's platform: %w", err)
 	}
-	line, _ := os.ReadFile(a.hostPath("proc/cmdline")) // a test's root has none
-	a.bootSigned = slices.Contains(strings.Fields(string(line)), kargs.Signed)
+	a.bootSigned = Extensions{Root: a.Root}.isSigned()
 	a.platform, err = manifest.PlatformOf(text)
 	return err
 }

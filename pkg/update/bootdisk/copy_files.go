@@ -78,19 +78,24 @@ func (c copier) copyFile(name string) error {
 
 // removeOthers removes the entries and keys that were withdrawn from the source.
 func (c copier) removeOthers(dir string, wanted []fat.Entry) error {
-	entries, err := c.to.files.ReadDir(dir)
+	return c.to.removeFiles(dir, func(e fat.Entry) bool {
+		isWanted := slices.ContainsFunc(wanted, func(w fat.Entry) bool { return w.Is(e.Name) })
+		return isCopied(dir, e) && !isWanted
+	})
+}
+
+// removeFiles writes a directory only if it exists, and has something to remove.
+func (v *view) removeFiles(dir string, obsolete func(fat.Entry) bool) error {
+	entries, err := v.files.ReadDir(dir)
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil
 	}
 	if err != nil {
 		return err
 	}
-	kept := slices.DeleteFunc(slices.Clone(entries), func(e fat.Entry) bool {
-		isWanted := slices.ContainsFunc(wanted, func(w fat.Entry) bool { return w.Is(e.Name) })
-		return isCopied(dir, e) && !isWanted
-	})
+	kept := slices.DeleteFunc(slices.Clone(entries), obsolete)
 	if len(kept) == len(entries) {
 		return nil
 	}
-	return c.to.files.WriteDir(dir, kept)
+	return v.files.WriteDir(dir, kept)
 }

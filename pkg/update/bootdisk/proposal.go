@@ -1,9 +1,7 @@
 package bootdisk
 
 import (
-	"errors"
 	"fmt"
-	"io/fs"
 	"slices"
 	"strings"
 
@@ -79,19 +77,8 @@ func (v *view) offerEntry() error {
 
 // removeEntries removes those entries of proposals whose name, in lower case, is obsolete.
 func (v *view) removeEntries(obsolete func(name string) bool) error {
-	entries, err := v.files.ReadDir(entriesDir)
-	if errors.Is(err, fs.ErrNotExist) {
-		return nil
-	}
-	if err != nil {
-		return err
-	}
-	kept := slices.DeleteFunc(slices.Clone(entries), func(e fat.Entry) bool {
+	return v.removeFiles(entriesDir, func(e fat.Entry) bool {
 		name := strings.ToLower(e.Name)
 		return strings.HasPrefix(name, proposalPrefix) && obsolete(name)
 	})
-	if len(kept) == len(entries) {
-		return nil
-	}
-	return v.files.WriteDir(entriesDir, kept)
 }

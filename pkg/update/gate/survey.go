@@ -1,6 +1,7 @@
 package gate
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -117,10 +118,7 @@ func run(ctx context.Context, check health.Check) error {
 	if errors.Is(ctx.Err(), context.DeadlineExceeded) {
 		return fmt.Errorf("it has not finished in time: %w", ctx.Err())
 	}
-	text := failures[0].Output
-	if text == "" {
-		text = failures[0].Err.Error()
-	}
+	text := cmp.Or(failures[0].Output, failures[0].Err.Error())
 	if check.Reason != "" {
 		text += " (" + check.Reason + ")"
 	}

@@ -67,13 +67,7 @@ func Load(dirs []string) ([]Check, error) {
 			byName[file.Name()] = parse(filepath.Join(dir, file.Name()), string(text))
 		}
 	}
-	var checks []Check
-	for _, check := range byName {
-		if len(check.Commands) > 0 {
-			checks = append(checks, check)
-		}
-	}
-	slices.SortFunc(checks, func(a, b Check) int { return strings.Compare(a.Name, b.Name) })
+	checks := lists.Filter(lists.InKeyOrder(byName), func(check Check) bool { return len(check.Commands) > 0 })
 	return checks, problems
 }
 

@@ -31,15 +31,11 @@ type DownloadOptions struct {
 // Download verifies a directory, URL or bundle as a node does, and rebuilds one of its releases in
 // an existing slot directory.
 func Download(ctx context.Context, location, slotDir string, o DownloadOptions) (manifest.Release, error) {
-	client, err := openLocation(location, tufclient.Config{Root: o.Root})
+	client, m, err := openVerified(ctx, location, tufclient.Config{Root: o.Root})
 	if err != nil {
 		return manifest.Release{}, err
 	}
 	defer func() { _ = client.Close() }()
-	m, err := client.Manifest(ctx)
-	if err != nil {
-		return manifest.Release{}, err
-	}
 	platform := cmp.Or(o.Platform, manifest.DefaultPlatform)
 	if o.Read != nil {
 		if err := o.Read(m.For(platform)); err != nil {

@@ -112,11 +112,7 @@ func isDownload(f manifest.File) bool { return !f.IsAdvisory() && !f.IsExtension
 // storedFiles lists the downloads that the repository must have, each once.
 func storedFiles(m manifest.Manifest) (files []manifest.File) {
 	for _, release := range m.All() {
-		for _, f := range release.Files {
-			if !slices.Contains(files, f) {
-				files = append(files, f)
-			}
-		}
+		files = lists.AppendNew(files, release.Files...)
 	}
 	return files
 }
@@ -133,15 +129,11 @@ type FileOptions struct {
 // DownloadFile verifies a directory or URL as a node does, and stores one of a release's files
 // below dir, unless it is there already. It returns the file's path.
 func DownloadFile(ctx context.Context, location, dir string, o FileOptions) (string, error) {
-	client, err := openLocation(location, tufclient.Config{Root: o.Root})
+	client, m, err := openVerified(ctx, location, tufclient.Config{Root: o.Root})
 	if err != nil {
 		return "", err
 	}
 	defer func() { _ = client.Close() }()
-	m, err := client.Manifest(ctx)
-	if err != nil {
-		return "", err
-	}
 	platform := cmp.Or(o.Platform, manifest.DefaultPlatform)
 	release, _ := m.For(platform).Find(cmp.Or(o.Version, newestStable(m.For(platform), time.Now()).Image.Version))
 	f, found := findFile(release, o.Suffix)

@@ -51,14 +51,11 @@ func (r *Repository) Mirror(ctx context.Context, source string, o MirrorOptions)
 			return done, fmt.Errorf("cannot read the mirror's root: %w", err)
 		}
 	}
-	client, err := openLocation(source, tufclient.Config{Root: o.Root, Now: r.Now})
+	client, _, err := openVerified(ctx, source, tufclient.Config{Root: o.Root, Now: r.Now}) // as a node would, expiry included
 	if err != nil {
 		return done, err
 	}
 	defer func() { _ = client.Close() }()
-	if _, err := client.Manifest(ctx); err != nil { // as a node would, expiry included
-		return done, err
-	}
 	s, err := loadWhole(ctx, client, o.Root)
 	if err != nil {
 		return done, fmt.Errorf("cannot read the source: %w", err)

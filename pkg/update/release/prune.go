@@ -3,6 +3,7 @@ package release
 import (
 	"errors"
 	"fmt"
+	"maps"
 	"os"
 	"path"
 	"path/filepath"
@@ -132,15 +133,10 @@ func withoutDeltas(r manifest.Release) manifest.Release {
 // sweep deletes the payloads and superseded metadata that s does not refer to. It leaves alone
 // the roots, and every file that is not named as these are. The caller holds the lock.
 func (r *Repository) sweep(s *state, o PruneOptions) (removed Removed, err error) {
-	used := map[string]bool{}
+	used := contents(s.manifest)
+	maps.Copy(used, contents(s.unpublished.Manifest))
 	for _, f := range s.files {
-		used[f.name] = true
-	}
-	for name := range contents(s.manifest) {
-		used[name] = true
-	}
-	for name := range contents(s.unpublished.Manifest) {
-		used[name] = true
+		used[f.name] = int64(len(f.data))
 	}
 	all, err := r.stored("metadata", "targets", "files")
 	if err != nil {
@@ -151,7 +147,7 @@ func (r *Repository) sweep(s *state, o PruneOptions) (removed Removed, err error
 	for _, info := range all {
 		age := r.now().Sub(info.Modified)
 		servesOldImages := !o.Extensions && manifest.File{Name: path.Base(info.Name)}.IsExtension()
-		if used[info.Name] || servesOldImages || !isGarbage(info.Name, age) {
+		if _, isUsed := used[info.Name]; isUsed || servesOldImages || !isGarbage(info.Name, age) {
 			continue
 		}
 		// A bucket shows the uploads of another publisher before that commits them.

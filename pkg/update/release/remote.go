@@ -2,6 +2,7 @@ package release
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -79,12 +80,7 @@ func (r *Repository) At(ctx context.Context, location string, use func() error) 
 }
 
 // Location is r.Dir, or the bucket or registry that it stands for, without credentials.
-func (r *Repository) Location() string {
-	if r.remote != nil {
-		return r.remoteName
-	}
-	return r.Dir
-}
+func (r *Repository) Location() string { return cmp.Or(r.remoteName, r.Dir) }
 
 // renamed is an error that speaks of the destination instead of its cache.
 type renamed struct {

@@ -2,7 +2,6 @@ package release
 
 import (
 	"fmt"
-	"slices"
 	"time"
 
 	"github.com/theupdateframework/go-tuf/v2/metadata"
@@ -56,17 +55,13 @@ func describeRequest(current, next *rootMetadata) (Request, error) {
 			before = current.Signed.Roles[name].KeyIDs
 		}
 		after := next.Signed.Roles[name]
-		added := without(after.KeyIDs, before)
+		added := missing(after.KeyIDs, before)
 		r.Roles = append(r.Roles, RequestedRole{
 			Name: name, Threshold: after.Threshold,
-			Kept: without(after.KeyIDs, added), Added: added, Revoked: without(before, after.KeyIDs),
+			Kept: missing(after.KeyIDs, added), Added: added, Revoked: missing(before, after.KeyIDs),
 		})
 	}
 	return r, nil
-}
-
-func without(ids, others []string) []string {
-	return slices.DeleteFunc(slices.Clone(ids), func(id string) bool { return slices.Contains(others, id) })
 }
 
 // tally counts the root keys of trusted that have signed next. go-tuf reports only whether a

@@ -26,11 +26,10 @@ func (r *Repository) salvage() (*state, error) {
 	if err != nil {
 		return nil, err
 	}
-	timestamp, err := signedIn[metadata.TimestampType](r, s.root, metadata.TIMESTAMP, tufclient.TimestampFile)
+	s.timestamp, err = signedIn[metadata.TimestampType](r, s.root, metadata.TIMESTAMP, tufclient.TimestampFile)
 	if err != nil {
 		return nil, err
 	}
-	s.timestamp = timestamp
 	published, err := r.publishedTargets(s)
 	if err != nil {
 		return nil, err

@@ -19,19 +19,15 @@ import (
 // ListFiles verifies a directory or URL as a node does, and returns the files of one release. It
 // uses neither o.Suffix nor o.Progress.
 func ListFiles(ctx context.Context, location string, o FileOptions) ([]manifest.File, error) {
-	client, err := openLocation(location, tufclient.Config{Root: o.Root})
+	client, m, err := openVerified(ctx, location, tufclient.Config{Root: o.Root})
 	if err != nil {
 		return nil, err
 	}
 	defer func() { _ = client.Close() }()
-	return offeredFiles(ctx, client, o)
+	return offeredFiles(client, m, o)
 }
 
-func offeredFiles(ctx context.Context, client *tufclient.Client, o FileOptions) ([]manifest.File, error) {
-	m, err := client.Manifest(ctx)
-	if err != nil {
-		return nil, err
-	}
+func offeredFiles(client *tufclient.Client, m manifest.Manifest, o FileOptions) ([]manifest.File, error) {
 	platform := cmp.Or(o.Platform, manifest.DefaultPlatform)
 	version := cmp.Or(o.Version, newestStable(m.For(platform), time.Now()).Image.Version)
 	if version == "" {
@@ -50,12 +46,12 @@ func offeredFiles(ctx context.Context, client *tufclient.Client, o FileOptions) 
 // SaveFile is DownloadFile for a person. The suffix must fit only one file, the release must not be
 // withdrawn, and the result is a new file at target, or for "" under its own name. It returns that path.
 func SaveFile(ctx context.Context, location, target string, o FileOptions) (string, error) {
-	client, err := openLocation(location, tufclient.Config{Root: o.Root})
+	client, m, err := openVerified(ctx, location, tufclient.Config{Root: o.Root})
 	if err != nil {
 		return "", err
 	}
 	defer func() { _ = client.Close() }()
-	files, err := offeredFiles(ctx, client, o)
+	files, err := offeredFiles(client, m, o)
 	if err != nil {
 		return "", err
 	}

@@ -20,14 +20,11 @@ func (r *Repository) CheckCurrent(ctx context.Context, url string, root []byte) 
 	if err != nil {
 		return err
 	}
-	client, err := openLocation(url, tufclient.Config{Root: root})
+	client, _, err := openVerified(ctx, url, tufclient.Config{Root: root})
 	if err != nil {
 		return err
 	}
 	defer func() { _ = client.Close() }()
-	if _, err := client.Manifest(ctx); err != nil {
-		return err
-	}
 	served, err := loadWhole(ctx, client, source.rootData)
 	if err != nil {
 		return err
@@ -72,15 +69,11 @@ func (r *Repository) checkServesSite(ctx context.Context, client *tufclient.Clie
 // CheckWhole fails unless a directory or URL has every payload and download that it lists, with its
 // size. It reads only the payloads of each channel's newest release; Verify reads everything.
 func CheckWhole(ctx context.Context, location string, root []byte) error {
-	client, err := openLocation(location, tufclient.Config{Root: root})
+	client, m, err := openVerified(ctx, location, tufclient.Config{Root: root})
 	if err != nil {
 		return err
 	}
 	defer func() { _ = client.Close() }()
-	m, err := client.Manifest(ctx)
-	if err != nil {
-		return err
-	}
 	v, newest := verifier{client: client}, newestPayloads(m)
 	var failures []error
 	for _, p := range storedPayloads(m) {

@@ -162,15 +162,11 @@ type SiteOptions struct {
 // ExportSite verifies a directory or URL as a node does, and writes its download page, its install
 // script and its public keys to a directory. It is for a registry, which serves no page.
 func ExportSite(ctx context.Context, location, dir string, o SiteOptions) (manifest.Manifest, error) {
-	client, err := openLocation(location, tufclient.Config{Root: o.Root})
+	client, m, err := openVerified(ctx, location, tufclient.Config{Root: o.Root})
 	if err != nil {
 		return manifest.Manifest{}, err
 	}
 	defer func() { _ = client.Close() }()
-	m, err := client.Manifest(ctx)
-	if err != nil {
-		return m, err
-	}
 	s, err := loadWhole(ctx, client, o.Root)
 	if err != nil {
 		return m, err

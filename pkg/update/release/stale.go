@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/corebox-os/corebox/pkg/base/jsonfile"
+	"github.com/corebox-os/corebox/pkg/base/lists"
 	"github.com/corebox-os/corebox/pkg/update/manifest"
 )
 
@@ -118,9 +119,7 @@ func (last lastSigned) restore(m *manifest.Manifest) (lost []string) {
 			releases := slices.DeleteFunc(m.For(p.Platform).Releases, func(r manifest.Release) bool { return r.Image.Version == p.Version })
 			setReleases(m, p.Platform, releases)
 		}
-		if !slices.Contains(m.Pruned, p) {
-			m.Pruned = append(m.Pruned, p)
-		}
+		m.Pruned = lists.AppendNew(m.Pruned, p)
 	}
 	return lost
 }

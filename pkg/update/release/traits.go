@@ -13,6 +13,7 @@ import (
 
 	"github.com/erofs/go-erofs"
 
+	"github.com/corebox-os/corebox/pkg/base/series"
 	"github.com/corebox-os/corebox/pkg/disk/extension"
 	"github.com/corebox-os/corebox/pkg/disk/kargs"
 	"github.com/corebox-os/corebox/pkg/disk/secureboot"
@@ -163,10 +164,4 @@ func missing(old, now []string) []string {
 	return slices.DeleteFunc(slices.Clone(old), func(item string) bool { return slices.Contains(now, item) })
 }
 
-func some(items []string) string {
-	const shown = 5
-	if len(items) > shown {
-		return fmt.Sprintf("%s and %d more", strings.Join(items[:shown], " "), len(items)-shown)
-	}
-	return strings.Join(items, " ")
-}
+func some(items []string) string { return series.Brief(items, 5, " ") }

@@ -31,15 +31,11 @@ type VerifyOptions struct {
 // temporary files. A delta whose source is not a release has only its hash checked.
 func Verify(ctx context.Context, location string, o VerifyOptions) (manifest.Manifest, error) {
 	var ahead time.Duration
-	client, err := openLocation(location, tufclient.Config{Root: o.Root, Now: func() time.Time { return time.Now().Add(ahead) }})
+	client, m, err := openVerified(ctx, location, tufclient.Config{Root: o.Root, Now: func() time.Time { return time.Now().Add(ahead) }})
 	if err != nil {
 		return manifest.Manifest{}, err
 	}
 	defer func() { _ = client.Close() }()
-	m, err := client.Manifest(ctx)
-	if err != nil {
-		return m, err
-	}
 	if o.ValidFor > 0 {
 		ahead = o.ValidFor
 		if _, err := client.Manifest(ctx); err != nil {
@@ -80,6 +76,20 @@ func contentsOf(m manifest.Manifest, only manifest.Platform, version string) (pa
 		}
 	}
 	return payloads, files
+}
+
+// openVerified is openLocation with the manifest, which it verifies as a node does.
+func openVerified(ctx context.Context, location string, cfg tufclient.Config) (*tufclient.Client, manifest.Manifest, error) {
+	client, err := openLocation(location, cfg)
+	if err != nil {
+		return nil, manifest.Manifest{}, err
+	}
+	m, err := client.Manifest(ctx)
+	if err != nil {
+		_ = client.Close()
+		return nil, m, err
+	}
+	return client, m, nil
 }
 
 func openLocation(location string, cfg tufclient.Config) (*tufclient.Client, error) {

@@ -1,7 +1,6 @@
 package slots
 
 import (
-	"encoding/json"
 	"errors"
 	"fmt"
 	"io/fs"
@@ -59,16 +58,12 @@ func SyncArguments(d *bootdisk.Disk, root string, retry bool) (bootdisk.Argument
 	return a, publishArguments(root, a)
 }
 
-func publishArguments(root string, a bootdisk.Arguments) error {
-	data, err := json.Marshal(a)
-	if err != nil {
-		return err
-	}
+func publishArguments(root string, a bootdisk.Arguments) (err error) {
 	file := filepath.Join(root, argumentsFile)
 	if a.Status == bootdisk.Good && a.Kept.Empty() {
 		err = os.RemoveAll(file)
 	} else {
-		err = atomicfile.Write(file, data, 0o644)
+		err = jsonfile.Write(file, a, 0o644)
 	}
 	if err != nil {
 		return err
@@ -100,13 +95,5 @@ func ArgumentsNote(a bootdisk.Arguments) string {
 // ReadArguments returns what SyncArguments last found in this boot, or nil for the image's
 // own arguments.
 func ReadArguments() (*bootdisk.Arguments, error) {
-	a := new(bootdisk.Arguments)
-	err := jsonfile.Read(argumentsFile, a)
-	if errors.Is(err, fs.ErrNotExist) {
-		return nil, nil
-	}
-	if err != nil {
-		return nil, fmt.Errorf("cannot read %s: %w", argumentsFile, err)
-	}
-	return a, nil
+	return jsonfile.ReadOptional[*bootdisk.Arguments](argumentsFile)
 }

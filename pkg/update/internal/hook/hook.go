@@ -8,11 +8,11 @@ import (
 	"fmt"
 	"io"
 	"io/fs"
-	"maps"
 	"os"
 	"path/filepath"
-	"slices"
 	"strings"
+
+	"github.com/corebox-os/corebox/pkg/base/lists"
 )
 
 // A Kind is the name of a directory of hooks.
@@ -44,8 +44,7 @@ func List(root string, kind Kind) ([]string, error) {
 		}
 	}
 	var paths []string
-	for _, name := range slices.Sorted(maps.Keys(byName)) {
-		path := byName[name]
+	for _, path := range lists.InKeyOrder(byName) {
 		runs, err := inspect(path)
 		if err != nil {
 			return nil, fmt.Errorf("cannot run the hook %s: %w", path, err)

@@ -6,8 +6,11 @@ import (
 	"errors"
 	"fmt"
 
+	"go.etcd.io/etcd/api/v3/etcdserverpb"
 	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
 	clientv3 "go.etcd.io/etcd/client/v3"
+
+	"github.com/corebox-os/corebox/pkg/base/lists"
 )
 
 // nodesPrefix is where a cluster keeps its nodes by name, whether or not they have a member
@@ -73,10 +76,7 @@ func (s Store) DropDeparted(ctx context.Context, semaphore *Semaphore) error {
 	if err != nil {
 		return fmt.Errorf("cannot list kvd's members: %w", err)
 	}
-	var members []Member
-	for _, m := range list.Members {
-		members = append(members, Member{ID: m.ID})
-	}
+	members := lists.Map(list.Members, func(m *etcdserverpb.Member) Member { return Member{ID: m.ID} })
 	semaphore.DropDeparted(members)
 	former, err := s.formerNodes(ctx, semaphore.Holders)
 	semaphore.drop(former)

@@ -1,6 +1,7 @@
 package omaha
 
 import (
+	"cmp"
 	"fmt"
 	"strings"
 	"unicode"
@@ -90,10 +91,7 @@ func (r EventRequest) Event() (e Event, ok bool) {
 	case r.Result == resultError && r.ErrorCode == codeCancelled:
 		e.Kind, e.Reason = Cancelled, Printable(r.Reason, MaxReason)
 	case r.Type != 0 && r.Result == resultError:
-		e.Kind, e.Reason = Failed, Printable(r.Reason, MaxReason)
-		if e.Reason == "" {
-			e.Reason = fmt.Sprintf("error code %d", r.ErrorCode)
-		}
+		e.Kind, e.Reason = Failed, cmp.Or(Printable(r.Reason, MaxReason), fmt.Sprintf("error code %d", r.ErrorCode))
 	case r.Type == typeComplete && r.Result == resultRebooted:
 		e.Kind = Completed
 	case r.Result != resultSuccess:

@@ -135,8 +135,8 @@ func (w *Writer) Upload(ctx context.Context, name string, data []byte) (v1.Descr
 }
 
 func (w *Writer) upload(ctx context.Context, name string, layer v1.Layer) (v1.Descriptor, error) {
-	if err := w.writeLayer(ctx, layer); err != nil {
-		return v1.Descriptor{}, err
+	if err := remote.WriteLayer(w.tag.Repository, layer, w.options(ctx)...); err != nil {
+		return v1.Descriptor{}, w.explain(err)
 	}
 	described, err := partial.Descriptor(layer)
 	if err != nil {
@@ -145,10 +145,6 @@ func (w *Writer) upload(ctx context.Context, name string, layer v1.Layer) (v1.De
 	delete(w.lost, described.Digest)
 	described.Annotations = map[string]string{nameKey: name, createdKey: time.Now().UTC().Format(time.RFC3339)}
 	return *described, nil
-}
-
-func (w *Writer) writeLayer(ctx context.Context, layer v1.Layer) error {
-	return w.explain(remote.WriteLayer(w.tag.Repository, layer, w.options(ctx)...))
 }
 
 func (w *Writer) options(ctx context.Context) []remote.Option {
