@@ -13,6 +13,7 @@ import (
 	v1 "github.com/google/go-containerregistry/pkg/v1"
 
 	"github.com/corebox-os/corebox/pkg/base/atomicfile"
+	"github.com/corebox-os/corebox/pkg/base/lists"
 	"github.com/corebox-os/corebox/pkg/box/image/registry"
 	"github.com/corebox-os/corebox/pkg/model/project"
 )
@@ -62,10 +63,8 @@ func (p *pinner) contentOf(ctx context.Context, ref name.Reference, written, dig
 }
 
 // platformsInUse returns the platforms of the application's nodes, and those that its services ask for.
-func (p *pinner) platformsInUse(written string) (all []string) {
-	for _, architecture := range p.request.Architectures.InUse {
-		all = append(all, "linux/"+architecture)
-	}
+func (p *pinner) platformsInUse(written string) []string {
+	all := lists.Map(p.request.Architectures.InUse, func(architecture string) string { return "linux/" + architecture })
 	all = append(all, p.request.Pinned[written].Platform)
 	if p.project != nil {
 		for _, s := range p.project.Services {

@@ -7,6 +7,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/corebox-os/corebox/pkg/base/lists"
 	"github.com/corebox-os/corebox/pkg/model/project"
 )
 
@@ -59,9 +60,7 @@ func (d *draft) takeOptions(b backupSettings) error {
 	if b.has("schedule") {
 		o.Schedule = b.Schedule
 	}
-	for _, target := range b.Exclude {
-		o.Exclude = append(o.Exclude, path.Clean(target))
-	}
+	o.Exclude = lists.Map(b.Exclude, path.Clean)
 	d.DeclaredTasks.BackupOptions = &o
 	return nil
 }

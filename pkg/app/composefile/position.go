@@ -3,9 +3,9 @@ package composefile
 import (
 	"errors"
 	"fmt"
-	"slices"
 	"strings"
 
+	"github.com/corebox-os/corebox/pkg/base/lists"
 	"github.com/corebox-os/corebox/pkg/model/project"
 )
 
@@ -21,13 +21,12 @@ func (all *sources) at(keys string, err error) error {
 }
 
 func (all *sources) atFirst(matches func(entry) bool, err error) error {
-	entries := all.entries()
-	found := slices.IndexFunc(entries, matches)
+	first, found := lists.Find(all.entries(), matches)
 	_, hasPosition := errors.AsType[*project.PositionError](err)
-	if found < 0 || hasPosition {
+	if !found || hasPosition {
 		return err
 	}
-	return entries[found].at(err)
+	return first.at(err)
 }
 
 func (r *reader) failure(err error) project.Loaded {
@@ -36,8 +35,7 @@ func (r *reader) failure(err error) project.Loaded {
 		failed.File, failed.Line = position.File, position.Line
 		return failed
 	}
-	if broken := slices.IndexFunc(r.sources.files, func(s *source) bool { return s.syntax != nil }); broken >= 0 {
-		file := r.sources.files[broken]
+	if file, isBroken := lists.Find(r.sources.files, func(s *source) bool { return s.syntax != nil }); isBroken {
 		failed.File = file.name
 		_, _ = fmt.Sscanf(file.syntax.Error(), "yaml: line %d:", &failed.Line) // the library has no type for it, and sometimes no line
 	}

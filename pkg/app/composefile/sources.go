@@ -95,10 +95,9 @@ func (all *sources) parse(name string, as role) (*source, error) {
 	for decoder := yaml.NewDecoder(bytes.NewReader(text)); ; {
 		document := new(yaml.Node)
 		if err := decoder.Decode(document); err != nil {
-			if errors.Is(err, io.EOF) {
-				return s, nil
+			if !errors.Is(err, io.EOF) {
+				s.syntax = fmt.Errorf("%w%s", err, pastingHint(string(text)))
 			}
-			s.syntax = fmt.Errorf("%w%s", err, pastingHint(string(text)))
 			return s, nil
 		}
 		s.documents = append(s.documents, document)

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"slices"
 
+	"github.com/corebox-os/corebox/pkg/base/lists"
 	"github.com/corebox-os/corebox/pkg/model/privateport"
 	"github.com/corebox-os/corebox/pkg/model/project"
 )
@@ -72,10 +73,8 @@ func guardOfSite(s project.Service) project.Guard {
 }
 
 // sitePorts returns the container's ports that serve one of its sites. A web server has on port 443 what it has on port 80.
-func sitePorts(s project.Service) (ports []uint16) {
-	for _, route := range s.Routes {
-		ports = append(ports, route.Port)
-	}
+func sitePorts(s project.Service) []uint16 {
+	ports := lists.Map(s.Routes, func(route project.Route) uint16 { return route.Port })
 	if slices.Contains(ports, 80) {
 		ports = append(ports, 443)
 	}

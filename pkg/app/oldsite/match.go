@@ -191,11 +191,10 @@ func (m Match) Brings(place string) bool {
 }
 
 // Mounts returns the copies as a node takes them.
-func (m Match) Mounts() (all []transfer.Mount) {
-	for _, c := range m.Copies {
-		all = append(all, transfer.Mount{Service: c.Service, Target: c.Target, Name: c.String(), Bytes: c.Bytes})
-	}
-	return all
+func (m Match) Mounts() []transfer.Mount {
+	return lists.Map(m.Copies, func(c Copy) transfer.Mount {
+		return transfer.Mount{Service: c.Service, Target: c.Target, Name: c.String(), Bytes: c.Bytes}
+	})
 }
 
 // Take reads the reply to the offer of a source. It refuses a file that a service can write to and that differs from the

@@ -1,6 +1,7 @@
 package database
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -105,10 +106,7 @@ func (s *Server) Reindex(ctx context.Context, earlier project.Indexes) (rebuilt 
 			failures = append(failures, fmt.Errorf("cannot check the database %q: %w", d.name, err))
 		}
 	}
-	if len(failures) > 0 {
-		return rebuilt, broken, failures[0]
-	}
-	return rebuilt, broken, nil
+	return rebuilt, broken, cmp.Or(failures...)
 }
 
 // collated is one database of a Postgres.

@@ -13,6 +13,8 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+
+	"github.com/corebox-os/corebox/pkg/base/lists"
 )
 
 // This file reads what /proc says of a container's processes. A process may exit at any time, and then has nothing.
@@ -75,12 +77,9 @@ func (p process) children() (found []process) {
 }
 
 // openFiles returns paths in the container, and names such as "socket:[123]".
-func (p process) openFiles() (files []string) {
+func (p process) openFiles() []string {
 	entries, _ := os.ReadDir(p.path("fd")) // it may have exited
-	for _, entry := range entries {
-		files = append(files, p.link("fd/"+entry.Name()))
-	}
-	return files
+	return lists.Map(entries, func(entry os.DirEntry) string { return p.link("fd/" + entry.Name()) })
 }
 
 // user returns "UID:GID" in the container's user namespace.

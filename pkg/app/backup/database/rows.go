@@ -63,9 +63,7 @@ func newRowFormat(columns []column) rowFormat {
 		unescape: strings.NewReplacer(`\\`, `\`, `\0`, "\x00", `\t`, "\t", `\n`, "\n"),
 		text:     strings.NewReplacer("'", `\'`, "\r", `\r`, "\x1a", `\Z`), // the client's four escapes are also those of SQL
 	}
-	for _, c := range columns {
-		f.isBinary = append(f.isBinary, binaryTypes.MatchString(c.dataType))
-	}
+	f.isBinary = lists.Map(columns, func(c column) bool { return binaryTypes.MatchString(c.dataType) })
 	return f
 }
 

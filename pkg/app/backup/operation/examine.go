@@ -10,6 +10,7 @@ import (
 	"github.com/corebox-os/corebox/pkg/app/reconcile/observe"
 	"github.com/corebox-os/corebox/pkg/app/reconcile/spec"
 	"github.com/corebox-os/corebox/pkg/app/reconcile/state"
+	"github.com/corebox-os/corebox/pkg/base/lists"
 	"github.com/corebox-os/corebox/pkg/box/httpprobe"
 	"github.com/corebox-os/corebox/pkg/model/project"
 )
@@ -20,10 +21,7 @@ func (o *Operation) Examine(ctx context.Context, names []string, mustAnswer bool
 	if err != nil {
 		return nil, err
 	}
-	request := spec.Request{Purpose: spec.Repair}
-	for _, s := range services {
-		request.Services = append(request.Services, spec.Decode(s))
-	}
+	request := spec.Request{Purpose: spec.Repair, Services: lists.Map(services, spec.Decode)}
 	status, err := o.Host().Status(ctx, request)
 	if err != nil {
 		return nil, err

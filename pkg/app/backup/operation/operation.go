@@ -26,6 +26,7 @@ import (
 	"github.com/corebox-os/corebox/pkg/app/reconcile/observe"
 	"github.com/corebox-os/corebox/pkg/app/reconcile/spec"
 	"github.com/corebox-os/corebox/pkg/app/reconcile/state"
+	"github.com/corebox-os/corebox/pkg/base/lists"
 	"github.com/corebox-os/corebox/pkg/box/entrance"
 	"github.com/corebox-os/corebox/pkg/box/projectdir"
 	"github.com/corebox-os/corebox/pkg/model/project"
@@ -222,10 +223,7 @@ func (o *Operation) Look(ctx context.Context, definitions ...project.Service) (*
 }
 
 func (o *Operation) Observe(ctx context.Context, definitions ...project.Service) (*state.Facts, error) {
-	r := spec.Request{Purpose: spec.Repair}
-	for _, definition := range definitions {
-		r.Services = append(r.Services, spec.Decode(definition))
-	}
+	r := spec.Request{Purpose: spec.Repair, Services: lists.Map(definitions, spec.Decode)}
 	facts, err := o.Host().Observe(ctx, r)
 	if err != nil {
 		return nil, err

@@ -14,6 +14,7 @@ import (
 	"github.com/corebox-os/corebox/pkg/app/reconcile/spec"
 	"github.com/corebox-os/corebox/pkg/app/reconcile/state"
 	"github.com/corebox-os/corebox/pkg/app/store/records"
+	"github.com/corebox-os/corebox/pkg/base/lists"
 	"github.com/corebox-os/corebox/pkg/model/project"
 )
 
@@ -54,9 +55,7 @@ func (b *backup) recordDefinition(ctx context.Context, facts *state.Facts) error
 	}
 	name := filepath.Join(dir, transfer.DefinitionPath)
 	b.capture.revision, b.capture.mounts = d.Revision, append(b.capture.mounts, operation.Bind(name, transfer.DefinitionPath, true))
-	for _, e := range d.Manifest.Services {
-		b.capture.project = append(b.capture.project, e.Name)
-	}
+	b.capture.project = lists.Map(d.Manifest.Services, func(e project.Entry) string { return e.Name })
 	return os.WriteFile(name, spec.Encode(d), 0o600)
 }
 

@@ -1,6 +1,7 @@
 package savepoint
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -98,10 +99,8 @@ func (s *stager) fetch(ctx context.Context, files []file) (wrong []file, err err
 	var first error
 	for _, f := range files {
 		err := s.accept(ctx, f, filepath.Join(to, f.Name))
-		if err != nil && first == nil {
-			first = fmt.Errorf("cannot rebuild %q from the backup: %w", f.Name, err)
-		}
 		if err != nil {
+			first = cmp.Or(first, fmt.Errorf("cannot rebuild %q from the backup: %w", f.Name, err))
 			wrong = append(wrong, f)
 		}
 	}

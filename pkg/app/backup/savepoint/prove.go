@@ -11,18 +11,14 @@ import (
 	"unicode/utf8"
 
 	"github.com/corebox-os/corebox/pkg/app/reconcile/spec"
+	"github.com/corebox-os/corebox/pkg/base/lists"
 )
 
 // This file checks that earlier files can be built, without any disk space.
 
 // prove fails unless the kept blocks and the snapshot have all of some files.
 func (s *stager) prove(ctx context.Context, files []file) error {
-	var lacking []file
-	for _, f := range files {
-		if !f.hasSums() || s.checkBlocks(ctx, f, nil) != nil {
-			lacking = append(lacking, f)
-		}
-	}
+	lacking := lists.Filter(files, func(f file) bool { return !f.hasSums() || s.checkBlocks(ctx, f, nil) != nil })
 	if len(lacking) == 0 {
 		return nil
 	}

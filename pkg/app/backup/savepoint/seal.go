@@ -2,6 +2,7 @@ package savepoint
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -130,9 +131,7 @@ type keeper struct {
 }
 
 func (k *keeper) keep(ctx context.Context, base baseline) (err error) {
-	if k.place.Key == (key{}) {
-		k.place.Key = base.Key
-	}
+	k.place.Key = cmp.Or(k.place.Key, base.Key)
 	if k.place.Key == (key{}) {
 		k.place.Key = newKey()
 	}

@@ -17,6 +17,7 @@ import (
 	"github.com/corebox-os/corebox/pkg/app/runs"
 	"github.com/corebox-os/corebox/pkg/app/store/records"
 	"github.com/corebox-os/corebox/pkg/app/supply"
+	"github.com/corebox-os/corebox/pkg/base/lists"
 	"github.com/corebox-os/corebox/pkg/cluster/keyspace"
 	"github.com/corebox-os/corebox/pkg/cluster/local"
 	"github.com/corebox-os/corebox/pkg/cluster/registry"
@@ -50,9 +51,7 @@ func (t *Task) census(ctx context.Context, cluster string) (restic.Census, error
 	if err != nil {
 		return c, err
 	}
-	for _, ancestor := range recovery.Replaces {
-		c.Replaced = append(c.Replaced, ancestor.ID)
-	}
+	c.Replaced = lists.Map(recovery.Replaces, func(a savedcluster.Ancestor) string { return a.ID })
 	c.Members, err = registry.Nodes.FetchNames(ctx, t.Store)
 	if err != nil {
 		return c, fmt.Errorf("cannot list the nodes: %w", err)
@@ -61,9 +60,7 @@ func (t *Task) census(ctx context.Context, cluster string) (restic.Census, error
 	if err != nil {
 		return c, fmt.Errorf("cannot list the last runs: %w", err)
 	}
-	for _, name := range names { // which end with NODE/last
-		c.Known = append(c.Known, path.Base(path.Dir(name)))
-	}
+	c.Known = lists.Map(names, func(name string) string { return path.Base(path.Dir(name)) }) // they end with NODE/last
 	return c, nil
 }
 

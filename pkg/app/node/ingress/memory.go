@@ -125,7 +125,7 @@ func (v *view) followSilence(ctx context.Context, store *clientv3.Client) {
 		silent := v.nodesInDoubt()
 		if len(silent) > 0 {
 			heard := heardNodes(ctx, store)
-			maps.DeleteFunc(silent, func(node string, _ bool) bool { return heard[node] })
+			maps.DeleteFunc(silent, func(node string, _ bool) bool { return slices.Contains(heard, node) })
 		}
 		v.mu.Lock()
 		v.silent = silent
@@ -151,7 +151,7 @@ func (v *view) nodesInDoubt() map[string]bool {
 }
 
 // heardNodes returns the nodes that could register a container now. There are none while the store takes no writes.
-func heardNodes(ctx context.Context, store *clientv3.Client) map[string]bool {
+func heardNodes(ctx context.Context, store *clientv3.Client) []string {
 	ctx, cancel := context.WithTimeout(ctx, 3*time.Second)
 	defer cancel()
 	status, err := pb.NewMaintenanceClient(store.ActiveConnection()).Status(ctx, &pb.StatusRequest{})
@@ -162,9 +162,5 @@ func heardNodes(ctx context.Context, store *clientv3.Client) map[string]bool {
 	if err != nil {
 		return nil
 	}
-	heard := map[string]bool{}
-	for _, node := range live {
-		heard[node] = true
-	}
-	return heard
+	return live
 }

@@ -14,6 +14,7 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
+	"github.com/corebox-os/corebox/pkg/base/lists"
 	"github.com/corebox-os/corebox/pkg/box/httpprobe"
 	"github.com/corebox-os/corebox/pkg/model/project"
 )
@@ -99,11 +100,7 @@ func judgeWay(found []netip.Addr, members []member, last project.Way, ask func(n
 	ownerOf := func(address netip.Addr) int {
 		return slices.IndexFunc(members, func(m member) bool { return address == m.Address || address == m.SecondAddress })
 	}
-	for _, address := range found {
-		if ownerOf(address) >= 0 || slices.Contains(last.OfNodes, address) {
-			way.OfNodes = append(way.OfNodes, address)
-		}
-	}
+	way.OfNodes = lists.Filter(found, func(address netip.Addr) bool { return ownerOf(address) >= 0 || slices.Contains(last.OfNodes, address) })
 	var proven, strange []netip.Addr
 	for _, address := range found {
 		at := ownerOf(address)

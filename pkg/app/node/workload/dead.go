@@ -16,6 +16,7 @@ import (
 	"github.com/moby/moby/client"
 
 	"github.com/corebox-os/corebox/pkg/app/census"
+	"github.com/corebox-os/corebox/pkg/base/lists"
 	"github.com/corebox-os/corebox/pkg/box/projectdir"
 	"github.com/corebox-os/corebox/pkg/cluster/boxconn"
 	"github.com/corebox-os/corebox/pkg/model/condition"
@@ -133,9 +134,7 @@ func (w *Watch) findLoops(wants []condition.Want, facts condition.Facts, now tim
 			continue
 		}
 		f := condition.Finding{Container: strings.TrimPrefix(c.Name, "/"), Kind: condition.Failing, Problem: w.describeLoop(c)}
-		if at := slices.IndexFunc(wants, func(w condition.Want) bool { return w.Owns(c) }); at >= 0 {
-			f.Want = wants[at]
-		}
+		f.Want = lists.First(wants, func(w condition.Want) bool { return w.Owns(c) })
 		findings = append(findings, f)
 	}
 	w.ofEngine = histories

@@ -23,8 +23,7 @@ func (n Node) Containers(ctx context.Context, name string) ([]string, error) {
 		return nil, err
 	}
 	found, err := choose(all, name)
-	names := lists.Map(found, nameOf)
-	return names, err
+	return lists.Map(found, nameOf), err
 }
 
 // Replicated returns the project and the service that a name means, if that has several containers.

@@ -11,6 +11,7 @@ import (
 
 	"github.com/moby/moby/api/types/container"
 
+	"github.com/corebox-os/corebox/pkg/base/lists"
 	"github.com/corebox-os/corebox/pkg/box/entrance"
 	"github.com/corebox-os/corebox/pkg/box/hostport"
 	"github.com/corebox-os/corebox/pkg/box/httpprobe"
@@ -51,12 +52,9 @@ func (t pendingDeploy) isCovered(ctx context.Context, w condition.Want, facts co
 	if t.began.IsZero() || w.Once {
 		return false
 	}
-	serving := 0
-	for _, c := range facts.Containers {
-		if w.Owns(c) && condition.Of(c.State) == condition.Healthy && t.listens(ctx, c, routes) {
-			serving++
-		}
-	}
+	serving := lists.Count(facts.Containers, func(c container.InspectResponse) bool {
+		return w.Owns(c) && condition.Of(c.State) == condition.Healthy && t.listens(ctx, c, routes)
+	})
 	return serving >= w.Scale
 }
 

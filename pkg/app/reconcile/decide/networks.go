@@ -70,8 +70,7 @@ func (p *networkPlanner) subnetsNeeded() int {
 			}
 		}
 	}
-	removed := state.Without(p.facts.Networks, func(n state.Network) bool { return !p.isRemoved(n) })
-	return len(created) - len(removed)
+	return len(created) - lists.Count(p.facts.Networks, p.isRemoved)
 }
 
 // checkSubnets refuses a service with a new network for which the engine would find no addresses, or which would cut the node off.

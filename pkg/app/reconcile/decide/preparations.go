@@ -1,6 +1,7 @@
 package decide
 
 import (
+	"maps"
 	"slices"
 
 	"github.com/corebox-os/corebox/pkg/app/reconcile/health"
@@ -66,14 +67,10 @@ func (g *preparationGuard) planFirstStart(u *Update) {
 
 // noteUnfinished tells whoever has deployed a failed revision what its first starts have left.
 func (g *preparationGuard) noteUnfinished() {
-	var names []string
-	for name := range g.record.Runs {
+	for _, name := range slices.Sorted(maps.Keys(g.record.Runs)) {
 		if g.isUnfinished(name) && len(g.migrations.running.Of(name)) == 0 {
-			names = append(names, name)
+			g.report.notef(name, "has not been seen to finish its first start, so %s", g.halfInitialised(name))
 		}
-	}
-	for _, name := range slices.Sorted(slices.Values(names)) {
-		g.report.notef(name, "has not been seen to finish its first start, so %s", g.halfInitialised(name))
 	}
 }
 

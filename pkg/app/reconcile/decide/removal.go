@@ -89,12 +89,9 @@ func (p *removalPlanner) checkClients(removed string) {
 	if slices.ContainsFunc(p.request.Services, func(s spec.Service) bool { return hasName(s, removed) }) {
 		return
 	}
-	dependsOnIt := func(s spec.Service) bool {
-		return slices.ContainsFunc(s.Dependencies, func(d spec.Dependency) bool { return d.Name == removed })
-	}
 	for _, s := range p.request.Services {
 		old := p.facts.Definitions[p.record.Runs[s.Name].DefinitionID]
-		if p.request.changes(s) && dependsOnIt(old) && !dependsOnIt(s) && old.Digest == s.Digest {
+		if p.request.changes(s) && old.DependsOn(removed) && !s.DependsOn(removed) && old.Digest == s.Digest {
 			p.report.warnf(s.Name, "has depended on service %s, which is removed, and keeps its settings; make sure that they no longer name that host", removed)
 		}
 	}

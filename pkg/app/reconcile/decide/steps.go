@@ -165,9 +165,8 @@ func (w *stepWriter) checkEdits(u Update) {
 func (w *stepWriter) checkTraffic(u Update, actions map[string]project.Action) {
 	s, own := u.Service, w.facts.Containers.Of(u.Service.Name).Active()
 	for _, other := range w.request.Services {
-		dependsOnIt := slices.ContainsFunc(other.Dependencies, func(d spec.Dependency) bool { return d.Name == s.Name })
 		stays := cmp.Or(actions[other.Name], project.Keep) == project.Keep && len(w.containers.activeOf(other.Name)) > 0
-		if dependsOnIt && stays && len(own) > s.Replicas {
+		if other.DependsOn(s.Name) && stays && len(own) > s.Replicas {
 			w.report.warnf(s.Name, "loses containers whose addresses service %s may have resolved once; if so, give its depends_on 'restart: true'", other.Name)
 		}
 	}

@@ -256,9 +256,7 @@ func (p *transactionPlanner) begin() {
 		for _, c := range p.facts.Containers.Where(hasStarted) {
 			t.Old[c.ID] = c.Service
 		}
-		for _, place := range places {
-			t.Paths = append(t.Paths, place.Path)
-		}
+		t.Paths = lists.Map(places, func(place spec.MountedPlace) string { return place.Path })
 		harmless = append(harmless, PrepareSavepoint{places}, Begin{t})
 	}
 	stopped, servers := p.stopping(t, places)
@@ -324,11 +322,7 @@ func (p *transactionPlanner) data() []spec.MountedPlace {
 			byPath[place.Path] = place
 		}
 	}
-	var all []spec.MountedPlace
-	for _, name := range slices.Sorted(maps.Keys(byPath)) {
-		all = append(all, byPath[name])
-	}
-	return all
+	return lists.InKeyOrder(byPath)
 }
 
 // dataOf leaves out a config that is just not marked read-only, so that its service need not stop. Neither does an unchanged

@@ -11,6 +11,7 @@ import (
 	"github.com/corebox-os/corebox/pkg/app/reconcile/health"
 	"github.com/corebox-os/corebox/pkg/app/reconcile/spec"
 	"github.com/corebox-os/corebox/pkg/app/reconcile/state"
+	"github.com/corebox-os/corebox/pkg/base/lists"
 	"github.com/corebox-os/corebox/pkg/model/condition"
 )
 
@@ -189,10 +190,7 @@ func (r *run) putDataBack(ctx context.Context, op decide.RollBack) (way state.Wa
 			return way, err
 		}
 	}
-	var except []string
-	for _, e := range op.Except {
-		except = append(except, e.Path, e.Staged)
-	}
+	except := lists.FlatMap(op.Except, func(e state.Exchange) []string { return []string{e.Path, e.Staged} })
 	way, err = r.Savepoint.RollBack(ctx, except)
 	if err != nil {
 		return way, err

@@ -11,6 +11,7 @@ import (
 	"github.com/corebox-os/corebox/pkg/app/reconcile/health"
 	"github.com/corebox-os/corebox/pkg/app/reconcile/spec"
 	"github.com/corebox-os/corebox/pkg/app/reconcile/state"
+	"github.com/corebox-os/corebox/pkg/base/lists"
 	"github.com/corebox-os/corebox/pkg/model/condition"
 )
 
@@ -286,9 +287,7 @@ func (u update) noteStart(ctx context.Context, containers state.Containers) erro
 		if soon := u.Host.Now().Add(firstStartPatience); !u.Migrates && soon.Before(u.Deadline) {
 			last.MigratesUntil = soon
 		}
-		for _, d := range s.Dependencies {
-			last.DependsOn = append(last.DependsOn, d.Name)
-		}
+		last.DependsOn = lists.Map(s.Dependencies, func(d spec.Dependency) string { return d.Name })
 	}
 	u.record.Runs[s.Name] = last
 	return nil

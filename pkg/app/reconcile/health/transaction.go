@@ -12,6 +12,7 @@ import (
 
 	"github.com/corebox-os/corebox/pkg/app/reconcile/spec"
 	"github.com/corebox-os/corebox/pkg/app/reconcile/state"
+	"github.com/corebox-os/corebox/pkg/base/lists"
 	"github.com/corebox-os/corebox/pkg/model/condition"
 	"github.com/corebox-os/corebox/pkg/model/project"
 )
@@ -306,11 +307,7 @@ func IsSaving(before, now state.Activity, interval time.Duration) bool {
 
 // FirstCrash returns the output of a service up to its first crash in a trial, or "".
 func FirstCrash(trial state.TrialRecord, service string) string {
-	at := slices.IndexFunc(trial.Crashes, func(c state.Crash) bool { return c.Service == service })
-	if at < 0 {
-		return ""
-	}
-	return trial.Crashes[at].Output
+	return lists.First(trial.Crashes, func(c state.Crash) bool { return c.Service == service }).Output
 }
 
 // WithFirstCrash puts the end of a service's first run before its last output. A migration that has failed halfway often fails

@@ -238,11 +238,7 @@ func anonymousVolumes(volumes state.Volumes) (places []spec.MountedPlace) {
 
 // pathOf returns "" for a volume that is gone.
 func (s *survey) pathOf(volume string) string {
-	v, exists := s.volumes[volume]
-	if !exists {
-		return ""
-	}
-	return v.Path
+	return s.volumes[volume].Path
 }
 
 // itemAt returns the whole volume for a place that is a part of a volume.

@@ -15,6 +15,7 @@ import (
 
 	"github.com/corebox-os/corebox/pkg/app/reconcile/spec"
 	"github.com/corebox-os/corebox/pkg/app/reconcile/state"
+	"github.com/corebox-os/corebox/pkg/base/lists"
 	"github.com/corebox-os/corebox/pkg/box/hostpath"
 	"github.com/corebox-os/corebox/pkg/model/project"
 )
@@ -174,9 +175,7 @@ func (v observation) lentBy(ctx context.Context, from string, to spec.Service) (
 		return nil, nil
 	}
 	lender, err = v.resolve(ctx, lender)
-	for _, m := range lender.Mounts {
-		targets = append(targets, m.Target)
-	}
+	targets = lists.Map(lender.Mounts, func(m spec.Mount) string { return m.Target })
 	return targets, err
 }
 

@@ -229,9 +229,7 @@ func (v observation) readState() {
 		a, noAssignment := l.Assignment()
 		record, noRecord := v.load(l)
 		n := state.Neighbour{Record: record, IsUnreadable: noAssignment != nil || noRecord != nil}
-		for _, s := range a.Services {
-			n.Services = append(n.Services, s.Name)
-		}
+		n.Services = lists.Map(a.Services, func(s project.Assigned) string { return s.Name })
 		v.Neighbours[l.Group] = n
 		if v.adopts(l.Group) {
 			v.Donor, v.Unreadable = record.Clone(), cmp.Or(v.Unreadable, noAssignment, noRecord)

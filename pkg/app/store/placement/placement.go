@@ -288,12 +288,8 @@ func (p Request) placeOnce(i int) error {
 
 // missingNeighbour returns a service that the ith needs beside it and that a node does not run, or "".
 func (p Request) missingNeighbour(i int, n registry.Node) string {
-	for _, other := range slices.Sorted(maps.Keys(p.Services[i].Beside)) {
-		if !p.runsOn(other, n) {
-			return other
-		}
-	}
-	return ""
+	neighbours := slices.Sorted(maps.Keys(p.Services[i].Beside))
+	return lists.First(neighbours, func(other string) bool { return !p.runsOn(other, n) })
 }
 
 func (p Request) checkNodes(i int) error {

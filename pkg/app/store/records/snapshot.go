@@ -12,6 +12,7 @@ import (
 	clientv3 "go.etcd.io/etcd/client/v3"
 	"google.golang.org/grpc"
 
+	"github.com/corebox-os/corebox/pkg/base/lists"
 	"github.com/corebox-os/corebox/pkg/cluster/keyspace"
 	"github.com/corebox-os/corebox/pkg/model/layout"
 )
@@ -61,12 +62,9 @@ func (s snapshot) Range(_ context.Context, r *pb.RangeRequest, _ ...grpc.CallOpt
 	if at < 0 || isOtherRange || r.GetRevision() != 0 || !wantsAll && !wantsLast {
 		return nil, fmt.Errorf("a snapshot of the store cannot respond to this request for %q", key)
 	}
-	var found []*mvccpb.KeyValue
-	for _, kv := range s.reply.Responses[at].GetResponseRange().Kvs {
-		if string(kv.Key) == key || isPrefix && strings.HasPrefix(string(kv.Key), key) {
-			found = append(found, kv)
-		}
-	}
+	found := lists.Filter(s.reply.Responses[at].GetResponseRange().Kvs, func(kv *mvccpb.KeyValue) bool {
+		return string(kv.Key) == key || isPrefix && strings.HasPrefix(string(kv.Key), key)
+	})
 	response := &pb.RangeResponse{Header: s.reply.Header, Kvs: found, Count: int64(len(found))}
 	if wantsLast && len(found) > 0 {
 		last := slices.MaxFunc(found, func(a, b *mvccpb.KeyValue) int { return cmp.Compare(a.ModRevision, b.ModRevision) })

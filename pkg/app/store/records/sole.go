@@ -7,6 +7,7 @@ import (
 
 	clientv3 "go.etcd.io/etcd/client/v3"
 
+	"github.com/corebox-os/corebox/pkg/base/lists"
 	"github.com/corebox-os/corebox/pkg/cluster/registry"
 	"github.com/corebox-os/corebox/pkg/control/rollout"
 	"github.com/corebox-os/corebox/pkg/model/project"
@@ -16,10 +17,8 @@ import (
 // data node in backups and restores. See project.Service.UndeclaredMounts.
 
 // NodesOfAll returns the sorted names of the nodes that run any of some services.
-func (m *Cache) NodesOfAll(selector rollout.Selector, services []project.Placement) (nodes []string) {
-	for _, p := range services {
-		nodes = append(nodes, m.NodesFor(selector, p)...)
-	}
+func (m *Cache) NodesOfAll(selector rollout.Selector, services []project.Placement) []string {
+	nodes := lists.FlatMap(services, func(p project.Placement) []string { return m.NodesFor(selector, p) })
 	return slices.Compact(slices.Sorted(slices.Values(nodes)))
 }
 

@@ -72,14 +72,11 @@ func BackUp(ctx context.Context, r *repository.Repository, cluster savedcluster.
 }
 
 func censusOf(cluster savedcluster.Cluster) restic.Census {
-	c := restic.Census{Cluster: cluster.ID}
-	for _, n := range cluster.Nodes {
-		c.Members = append(c.Members, n.Name)
+	return restic.Census{
+		Cluster:  cluster.ID,
+		Members:  lists.Map(cluster.Nodes, func(n savedcluster.Node) string { return n.Name }),
+		Replaced: lists.Map(cluster.Replaces, func(a savedcluster.Ancestor) string { return a.ID }),
 	}
-	for _, ancestor := range cluster.Replaces {
-		c.Replaced = append(c.Replaced, ancestor.ID)
-	}
-	return c
 }
 
 func (b *clusterBackup) run(ctx context.Context, dir string) error {

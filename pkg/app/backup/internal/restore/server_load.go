@@ -25,6 +25,7 @@ import (
 	"github.com/corebox-os/corebox/pkg/app/backup/transfer"
 	"github.com/corebox-os/corebox/pkg/app/reconcile/observe"
 	"github.com/corebox-os/corebox/pkg/app/reconcile/spec"
+	"github.com/corebox-os/corebox/pkg/base/lists"
 )
 
 // This file loads the dump of a server that the node has recognised. The snapshot's other files come first. The server
@@ -93,10 +94,8 @@ func (r *serverRestore) downloadBesideDump(ctx context.Context) (extras string, 
 	const mostEntries = 5000 // as arguments of restic. The load ignores further entries
 	name := transfer.FilesPath + locate.StagedName(r.server.Target)
 	dir, _ := spec.Below(r.server.Target, r.server.Dir)
-	var without []string
-	for _, entry := range r.server.Entries[:min(len(r.server.Entries), mostEntries)] {
-		without = append(without, path.Join(name, dir, entry))
-	}
+	entries := r.server.Entries[:min(len(r.server.Entries), mostEntries)]
+	without := lists.Map(entries, func(entry string) string { return path.Join(name, dir, entry) })
 	fetch := func(to string) error { return r.repo.Download(ctx, r.snapshot, name, to, without...) }
 	for _, a := range r.setup.arrivals {
 		if a.Target == r.server.Target && !a.IsEmpty {

@@ -170,10 +170,9 @@ func limitLike(facts *state.Facts, l locate.Location, dir string, bytes int64) e
 
 // Install puts the staged data in its places.
 func Install(ctx context.Context, o *operation.Operation, arrivals []Arrival, revision int) error {
-	var swaps []state.Swap
-	for _, a := range arrivals {
-		swaps = append(swaps, state.Swap{Staged: a.Staged, Path: a.Place.Path, Aside: AsideOf(a.Place.Path)})
-	}
+	swaps := lists.Map(arrivals, func(a Arrival) state.Swap {
+		return state.Swap{Staged: a.Staged, Path: a.Place.Path, Aside: AsideOf(a.Place.Path)}
+	})
 	err := o.InTurn(ctx, func() error {
 		for _, a := range arrivals { // a swap would take that for done
 			if _, err := os.Lstat(a.Staged); err != nil {
