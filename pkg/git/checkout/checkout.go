@@ -11,6 +11,7 @@ import (
 
 	"github.com/go-git/go-git/v5/plumbing"
 	"github.com/go-git/go-git/v5/plumbing/object"
+	"github.com/go-git/go-git/v5/storage/memory"
 
 	"github.com/corebox-os/corebox/pkg/git/remote"
 	"github.com/corebox-os/corebox/pkg/model/gitsource"
@@ -72,13 +73,10 @@ func relate(ctx context.Context, request remote.Request) (remote.Reply, error) {
 		return remote.Reply{}, nil
 	}
 	pack, err := request.Repository.History(ctx, request.Head, request.Earlier)
-	if isTooLarge(err) {
-		return remote.Reply{}, nil
+	var objects *memory.Storage
+	if err == nil {
+		objects, err = unpack(pack)
 	}
-	if err != nil {
-		return remote.Reply{}, err
-	}
-	objects, err := unpack(pack)
 	if isTooLarge(err) {
 		return remote.Reply{}, nil
 	}

@@ -10,6 +10,7 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/corebox-os/corebox/pkg/base/lists"
 	"github.com/corebox-os/corebox/pkg/node/config/document"
 	"github.com/corebox-os/corebox/pkg/node/internal/network"
 )
@@ -92,13 +93,8 @@ func (c cloud) word(n *node) string {
 	return n.Value()
 }
 
-func (c cloud) words(lists ...*node) (words []string) {
-	for _, list := range lists {
-		for _, n := range names(list) {
-			words = append(words, c.word(n))
-		}
-	}
-	return words
+func (c cloud) words(given ...*node) []string {
+	return lists.Map(lists.FlatMap(given, names), c.word)
 }
 
 // timeServers configures systemd-timesyncd, whichever client the document names.

@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/corebox-os/corebox/pkg/base/lists"
 	"github.com/corebox-os/corebox/pkg/node/config/document"
 )
 
@@ -134,10 +135,7 @@ func (l *loader) dropUnsupported(settings *node) {
 
 func clone(n *node) *node {
 	c := *n
-	c.Children = nil
-	for _, child := range n.Children {
-		c.Children = append(c.Children, clone(child))
-	}
+	c.Children = lists.Map(n.Children, clone)
 	return &c
 }
 

@@ -84,11 +84,8 @@ func addressSet(name string, f family, addresses []netip.Addr) set {
 }
 
 func byteSet(name string, key nftables.SetDatatype, values ...byte) set {
-	s := set{name: name, key: key}
-	for _, value := range values {
-		s.elements = append(s.elements, nftables.SetElement{Key: []byte{value}})
-	}
-	return s
+	elements := lists.Map(values, func(value byte) nftables.SetElement { return nftables.SetElement{Key: []byte{value}} })
+	return set{name: name, key: key, elements: elements}
 }
 
 func portRangeSet(name string, ports []rules.PortRange) set {

@@ -13,6 +13,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/corebox-os/corebox/pkg/base/hostnet"
+	"github.com/corebox-os/corebox/pkg/base/lists"
 	"github.com/corebox-os/corebox/pkg/base/nft"
 	"github.com/corebox-os/corebox/pkg/model/firewall/rules"
 	"github.com/corebox-os/corebox/pkg/node/resolv"
@@ -189,11 +190,7 @@ func (b *batch) services(name string, r rules.Rule) []nft.Match {
 	case len(r.Ports) > 0:
 		ports = nft.DestinationPort().In(b.addSet(portRangeSet(name+"_ports", r.Ports)))
 	}
-	var all []nft.Match
-	for _, p := range r.Protocols {
-		all = append(all, slices.Concat(nft.Protocol(byte(p)), ports))
-	}
-	return all
+	return lists.Map(r.Protocols, func(p rules.Protocol) nft.Match { return slices.Concat(nft.Protocol(byte(p)), ports) })
 }
 
 // sources returns alternatives, as services does.

@@ -159,16 +159,13 @@ func (r *reader) read() (err error) {
 }
 
 // lower returns the links that a link stands on, as far as they lead to cards. That leaves out those of containers.
-func (r *reader) lower(link netlink.Link) (found []netlink.Link) {
+func (r *reader) lower(link netlink.Link) []netlink.Link {
 	hasMembers := link.Type() == "bond" || link.Type() == "bridge"
-	for _, other := range r.links {
+	return lists.Filter(r.links, func(other netlink.Link) bool {
 		isMember := hasMembers && other.Attrs().MasterIndex == link.Attrs().Index
 		isParent := link.Type() == "vlan" && other != link && other.Attrs().Index == link.Attrs().ParentIndex
-		if (isMember || isParent) && r.leadsToCard(other) {
-			found = append(found, other)
-		}
-	}
-	return found
+		return (isMember || isParent) && r.leadsToCard(other)
+	})
 }
 
 func (r *reader) leadsToCard(link netlink.Link) bool {

@@ -131,7 +131,7 @@ func (p *planner) groupEntry(at locator, g types.PasswdGroup) {
 }
 
 func (p *planner) checkDeletable(at locator, file, name string) {
-	if entry := p.Image.table(file).Find(name); entry != nil && account.IsSystem(number(entry[fieldID])) {
+	if entry := tableOf(p.Image, file).Find(name); entry != nil && account.IsSystem(number(entry[fieldID])) {
 		p.Errorf(at("shouldExist"), "%s is a system account of the image and cannot be deleted", name)
 	}
 }

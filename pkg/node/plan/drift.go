@@ -2,6 +2,7 @@ package plan
 
 import (
 	"bytes"
+	"cmp"
 	"maps"
 	"path"
 	"slices"
@@ -9,7 +10,6 @@ import (
 
 	"golang.org/x/crypto/ssh"
 
-	"github.com/corebox-os/corebox/pkg/base/account"
 	"github.com/corebox-os/corebox/pkg/node/change"
 )
 
@@ -298,11 +298,7 @@ func (s Survey) compareOverride(f *Findings, name, unit string) {
 }
 
 func (s Survey) compareAccounts(f *Findings) {
-	table := func(name string) account.Table {
-		e, _ := s.System.Lookup(name) // without it, every account is missing
-		return account.ParseTable(string(e.Data))
-	}
-	now := &planner{passwd: table("/etc/passwd"), group: table("/etc/group"), shadow: table("/etc/shadow")}
+	now := accountsOf(s.System)
 	before := now.group.String()
 	for _, setting := range s.Layer.Record.Accounts {
 		isPresent := now.passwd.Find(setting.User) != nil
@@ -362,8 +358,5 @@ func (p *planner) hasSetting(s AccountSetting) bool {
 // field names a setting for people.
 func (s AccountSetting) field() string {
 	names := map[string]string{exists: "existence", "gecos": "full name", "homeDir": "home directory", "primaryGroup": "primary group", "passwordHash": "password"}
-	if name, isKnown := names[s.Key]; isKnown {
-		return name
-	}
-	return s.Key
+	return cmp.Or(names[s.Key], s.Key)
 }

@@ -5,6 +5,8 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/coreos/ignition/v2/config/v3_5/types"
+
 	"github.com/corebox-os/corebox/pkg/login/lockout"
 	"github.com/corebox-os/corebox/pkg/model/firewall/rules"
 	"github.com/corebox-os/corebox/pkg/node/change"
@@ -93,11 +95,8 @@ func (p *planner) isUnfetched(name string) bool {
 	if e.Kind != change.File || len(e.Data) > 0 {
 		return false
 	}
-	for _, f := range p.config.Storage.Files {
+	return slices.ContainsFunc(p.config.Storage.Files, func(f types.File) bool {
 		source := valueOr(f.Contents.Source, "")
-		if f.Path == name && source != "" && !strings.HasPrefix(strings.ToLower(source), "data:") {
-			return true
-		}
-	}
-	return false
+		return f.Path == name && source != "" && !strings.HasPrefix(strings.ToLower(source), "data:")
+	})
 }

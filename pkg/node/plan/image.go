@@ -91,7 +91,13 @@ func isDebianFile(name string) bool {
 	})
 }
 
-func (m Image) table(name string) account.Table {
-	e, _ := m.Lookup(name)
+// tableOf reads one of the account files of a system.
+func tableOf(system System, name string) account.Table {
+	e, _ := system.Lookup(name) // what cannot be read has no account
 	return account.ParseTable(string(e.Data))
+}
+
+// accountsOf returns a planner that has only the account tables of a system.
+func accountsOf(system System) *planner {
+	return &planner{passwd: tableOf(system, "/etc/passwd"), group: tableOf(system, "/etc/group"), shadow: tableOf(system, "/etc/shadow")}
 }

@@ -3,6 +3,7 @@ package plan
 import (
 	"slices"
 
+	"github.com/corebox-os/corebox/pkg/base/lists"
 	"github.com/corebox-os/corebox/pkg/node/change"
 )
 
@@ -23,12 +24,7 @@ func (l Layer) String() string {
 
 // owner returns a layer that has replaced what was at a path.
 func owner(layers []Layer, path string) (Layer, bool) {
-	for _, l := range layers {
-		if _, owns := l.Record.Original[path]; owns {
-			return l, true
-		}
-	}
-	return Layer{}, false
+	return lists.Find(layers, func(l Layer) bool { return l.Record.owns(path) })
 }
 
 // cutParts returns an entry without what the layers have appended to it.

@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/corebox-os/corebox/pkg/base/lists"
 	"github.com/corebox-os/corebox/pkg/node/change"
 	"github.com/corebox-os/corebox/pkg/node/internal/systemdconf"
 )
@@ -25,11 +26,8 @@ type networkFile struct {
 	systemdconf.Settings
 }
 
-func (f networkFile) devices(keys string) (names []string) {
-	for key := range strings.FieldsSeq(keys) {
-		names = append(names, f.Words("Network", key)...)
-	}
-	return names
+func (f networkFile) devices(keys string) []string {
+	return lists.FlatMap(strings.Fields(keys), func(key string) []string { return f.Words("Network", key) })
 }
 
 func (f networkFile) givesAddress() bool {

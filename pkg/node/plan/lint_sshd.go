@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"github.com/corebox-os/corebox/pkg/base/account"
+	"github.com/corebox-os/corebox/pkg/base/lists"
 	"github.com/corebox-os/corebox/pkg/login/sshconfig"
 	"github.com/corebox-os/corebox/pkg/node/change"
 	"github.com/corebox-os/corebox/pkg/node/config"
@@ -20,12 +21,10 @@ func (p *planner) lintSSHD() {
 	}
 	files := p.plannedFiles()
 	settings, problems := sshconfig.Load(sshconfig.Source{Root: files})
-	var own []string // the files of this config that sshd reads
-	for _, name := range files.opened {
-		if _, isOwn := p.origin[name]; isOwn {
-			own = append(own, name)
-		}
-	}
+	own := lists.Filter(files.opened, func(name string) bool { // the files of this config that sshd reads
+		_, isOwn := p.origin[name]
+		return isOwn
+	})
 	for _, name := range slices.Sorted(maps.Keys(p.origin)) {
 		isDropIn := path.Dir(name) == "/etc/ssh/sshd_config.d" && p.wanted[name].Kind == change.File
 		if isDropIn && !slices.Contains(own, name) && !p.mentions(name, name) {

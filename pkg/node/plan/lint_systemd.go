@@ -7,6 +7,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/corebox-os/corebox/pkg/base/lists"
 	"github.com/corebox-os/corebox/pkg/node/change"
 	"github.com/corebox-os/corebox/pkg/node/internal/systemdconf"
 )
@@ -65,11 +66,8 @@ func (p *planner) lintSystemd() {
 	}
 }
 
-func (p *planner) settingsOf(at position, files ...string) (all systemdconf.Settings) {
-	for _, name := range files {
-		all = append(all, systemdconf.Parse(p.lookup(at, name).Data)...)
-	}
-	return all
+func (p *planner) settingsOf(at position, files ...string) systemdconf.Settings {
+	return lists.FlatMap(files, func(name string) []systemdconf.Setting { return systemdconf.Parse(p.lookup(at, name).Data) })
 }
 
 func (p *planner) lintSettings(name string) {
@@ -84,13 +82,7 @@ func (p *planner) lintSettings(name string) {
 	for _, problem := range systemdconf.Check(program, p.settingsOf(at, name), sections) {
 		p.Warnf(at, "%s:%d: %s", path.Base(name), problem.Line, problem.Text)
 	}
-	user := ""
-	switch program {
-	case systemdconf.Networkd:
-		user = "systemd-network"
-	case systemdconf.Timesyncd:
-		user = "systemd-timesync"
-	}
+	user := map[systemdconf.Program]string{systemdconf.Networkd: "systemd-network", systemdconf.Timesyncd: "systemd-timesync"}[program]
 	if user != "" && !p.permits(user, p.wanted[name], mayRead) {
 		p.Warnf(at, "%s cannot read %s; give it mode 0644 or, if it has a secret, mode 0640 and the group %s", program, name, user)
 	}
@@ -123,10 +115,7 @@ func (p *planner) lintWholeUnit(at position, name string, written map[string][]s
 	if len(all) == 0 { // masked, or one of Debian's, which are empty in the model of the image
 		return
 	}
-	var dropIns []string
-	for _, owner := range slices.Compact([]string{name, actual, template(actual)}) {
-		dropIns = append(dropIns, written[unitDir+owner]...)
-	}
+	dropIns := lists.FlatMap(slices.Compact([]string{name, actual, template(actual)}), func(owner string) []string { return written[unitDir+owner] })
 	dropIns = slices.DeleteFunc(dropIns, func(dropIn string) bool { return configuredBy(dropIn) == dropIn })
 	slices.SortFunc(dropIns, func(a, b string) int { return strings.Compare(path.Base(a), path.Base(b)) })
 	all = append(all, p.settingsOf(at, dropIns...)...)
@@ -150,13 +139,9 @@ func (p *planner) isStarted(name, file string) bool {
 	if strings.HasPrefix(file, imageUnitDir) || p.record.Enabled[name] {
 		return true
 	}
-	for _, trigger := range []string{".timer", ".socket", ".path", ".automount"} {
-		if p.record.Enabled[stem+trigger] {
-			return true
-		}
-	}
+	isTriggered := slices.ContainsFunc([]string{".timer", ".socket", ".path", ".automount"}, func(kind string) bool { return p.record.Enabled[stem+kind] })
 	_, isLinked := p.origin[unitDir+"multi-user.target.wants/"+name]
-	return isLinked
+	return isTriggered || isLinked
 }
 
 // lintTriggered warns of a timer or a path unit that has nothing to start.

@@ -155,8 +155,7 @@ func (o KeyOrigins) ofKey(system System, user string, way sshconfig.Way) (throug
 }
 
 func (o KeyOrigins) ofPassword(system System, user string) (through []string) {
-	shadow, _ := system.Lookup("/etc/shadow") // the caller has read it
-	now := &planner{shadow: account.ParseTable(string(shadow.Data))}
+	now := &planner{shadow: tableOf(system, "/etc/shadow")}
 	for _, l := range o.Layers {
 		if s, found := findSetting(l.Record.Accounts, AccountSetting{User: user, Key: "passwordHash"}); found && now.hasSetting(s) {
 			through = append(through, l.String())

@@ -7,19 +7,13 @@ import (
 
 	"github.com/coreos/ignition/v2/config/v3_5/types"
 
-	"github.com/corebox-os/corebox/pkg/base/account"
+	"github.com/corebox-os/corebox/pkg/base/lists"
 	"github.com/corebox-os/corebox/pkg/node/config"
 )
 
 // AccountSettings returns what a config says about users and groups, for Merge.Before.
-func AccountSettings(c *config.Config) (all []AccountSetting) {
-	for _, u := range c.Passwd.Users {
-		all = append(all, accountSettings(u)...)
-	}
-	for _, g := range c.Passwd.Groups {
-		all = append(all, groupSetting(g))
-	}
-	return all
+func AccountSettings(c *config.Config) []AccountSetting {
+	return append(lists.FlatMap(c.Passwd.Users, accountSettings), lists.Map(c.Passwd.Groups, groupSetting)...)
 }
 
 // groupSetting names a group as sudoers does.
@@ -36,11 +30,7 @@ type accountMerge struct {
 
 // changedAccounts reduces the accounts of the next version to the settings that are to be applied.
 func (m Merge) changedAccounts(next types.Passwd) (changed types.Passwd, left []string) {
-	table := func(name string) account.Table {
-		e, _ := m.System.Lookup(name) // the plan reports the error
-		return account.ParseTable(string(e.Data))
-	}
-	a := accountMerge{Merge: m, now: &planner{passwd: table("/etc/passwd"), group: table("/etc/group"), shadow: table("/etc/shadow")}}
+	a := accountMerge{Merge: m, now: accountsOf(m.System)}
 	for _, g := range next.Groups {
 		if a.isNew(groupSetting(g)) {
 			changed.Groups = append(changed.Groups, g)

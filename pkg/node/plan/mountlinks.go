@@ -1,6 +1,7 @@
 package plan
 
 import (
+	"cmp"
 	"maps"
 	"path"
 	"slices"
@@ -61,10 +62,7 @@ func (p *planner) findMovedMounts() movedMounts {
 }
 
 func (m movedMounts) unit(name string) string {
-	if renamed, ok := m.units[name]; ok {
-		return renamed
-	}
-	return name
+	return cmp.Or(m.units[name], name)
 }
 
 // path returns the real path of one that is on a moved mount.

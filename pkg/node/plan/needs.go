@@ -72,19 +72,8 @@ func (p *planner) startsMetadata() bool {
 // writesAtRunTime reports whether another unit or a script of the config may create a file:
 // it names the file other than as a setting that only reads it.
 func (p *planner) writesAtRunTime(unitFile, file string) bool {
-	key := [2]string{"writes " + file, unitFile}
-	found, known := p.mentioned[key]
-	if known {
-		return found
-	}
-	for name := range p.filesWith("/" + path.Base(file)) {
-		if name != unitFile && mayWrite(p.wanted[name].Data, file) {
-			found = true
-			break
-		}
-	}
-	p.mentioned[key] = found
-	return found
+	writes := func(name string) bool { return name != unitFile && mayWrite(p.wanted[name].Data, file) }
+	return p.anyFileWith([2]string{"writes " + file, unitFile}, "/"+path.Base(file), writes)
 }
 
 // mayWrite also takes a script that puts the path together from its directory and its name.

@@ -4,6 +4,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/corebox-os/corebox/pkg/base/lists"
 	"github.com/corebox-os/corebox/pkg/node/change"
 	"github.com/corebox-os/corebox/pkg/node/internal/unitset"
 )
@@ -76,9 +77,8 @@ func (p *Preview) AddLogins(before, after []Login, old, next Layer) {
 			p.Removed = append(p.Removed, l)
 		}
 	}
-	for _, l := range after {
-		isSame := func(other Login) bool { return other.User == l.User && other.Kind == l.Kind && other.Key == l.Key }
-		if l.Through != next.String() && !slices.ContainsFunc(before, isSame) {
+	for _, l := range LostLogins(after, before) {
+		if l.Through != next.String() {
 			p.Returning = append(p.Returning, l)
 		}
 	}
@@ -95,12 +95,9 @@ type Losses struct {
 }
 
 // LostLogins returns the logins of a node that a change removes.
-func LostLogins(before, after []Login) (lost []Login) {
-	for _, l := range before {
+func LostLogins(before, after []Login) []Login {
+	return lists.Filter(before, func(l Login) bool {
 		isSame := func(other Login) bool { return other.User == l.User && other.Kind == l.Kind && other.Key == l.Key }
-		if !slices.ContainsFunc(after, isSame) {
-			lost = append(lost, l)
-		}
-	}
-	return lost
+		return !slices.ContainsFunc(after, isSame)
+	})
 }

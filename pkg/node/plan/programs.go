@@ -2,6 +2,7 @@ package plan
 
 import (
 	"bytes"
+	"cmp"
 	"path"
 	"slices"
 	"strings"
@@ -42,16 +43,13 @@ func (p *planner) lintProgram(at position, program string) {
 	if provider != "" {
 		hint = nameExtensionHint(provider)
 	}
-	switch path.Base(program) {
-	case "agetty":
-		hint = "use /usr/bin/getty, which takes --autologin too"
-	case "wg-quick":
-		hint = "use a .netdev file in /etc/systemd/network"
-	case "dockerd":
-		hint = "leave ExecStart= as it is, and put the flags in the variable DOCKER_OPTS"
-	case "etcd-wrapper":
-		hint = "leave ExecStart= as it is, and set a variable for each option, such as ETCD_NAME"
+	hints := map[string]string{
+		"agetty":       "use /usr/bin/getty, which takes --autologin too",
+		"wg-quick":     "use a .netdev file in /etc/systemd/network",
+		"dockerd":      "leave ExecStart= as it is, and put the flags in the variable DOCKER_OPTS",
+		"etcd-wrapper": "leave ExecStart= as it is, and set a variable for each option, such as ETCD_NAME",
 	}
+	hint = cmp.Or(hints[path.Base(program)], hint)
 	if within(program, "/usr") || !path.IsAbs(program) {
 		for name := range p.origin {
 			if path.Dir(name) == "/etc/extensions" {

@@ -6,7 +6,6 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/corebox-os/corebox/pkg/base/account"
 	"github.com/corebox-os/corebox/pkg/model/firewall/rules"
 	"github.com/corebox-os/corebox/pkg/node/change"
 )
@@ -31,7 +30,7 @@ func (s Survey) Strays(files []string) []Drift {
 	}
 	for _, user := range s.administrators() {
 		isListed := slices.ContainsFunc(layers, func(l Layer) bool { return slices.Contains(l.Record.Users, user) })
-		if !isListed && (Image{}).table("/etc/passwd").Find(user) == nil {
+		if !isListed && tableOf(Image{}, "/etc/passwd").Find(user) == nil {
 			f.add(s, UserDrift, user, "was added as an administrator")
 		}
 	}
@@ -41,17 +40,13 @@ func (s Survey) Strays(files []string) []Drift {
 // administrators returns the users with root's ID, and the members of the groups that sudo admits.
 func (s Survey) administrators() (users []string) {
 	const uid, members = 2, 3 // fields of /etc/passwd and /etc/group
-	table := func(name string) account.Table {
-		e, _ := s.System.Lookup(name) // without it, there is no account
-		return account.ParseTable(string(e.Data))
-	}
-	for _, user := range table("/etc/passwd") {
+	for _, user := range tableOf(s.System, "/etc/passwd") {
 		if len(user) > uid && user[uid] == "0" {
 			users = append(users, user[0])
 		}
 	}
 	for _, name := range []string{"sudo", "wheel"} {
-		if group := table("/etc/group").Find(name); len(group) > members && group[members] != "" {
+		if group := tableOf(s.System, "/etc/group").Find(name); len(group) > members && group[members] != "" {
 			users = append(users, strings.Split(group[members], ",")...)
 		}
 	}

@@ -89,6 +89,5 @@ func (p *planner) template(name string, e change.Entry) (source, destination str
 
 // writes reports whether a config gives a file some or all of its content.
 func (r Record) writes(name string) bool {
-	_, owns := r.Original[name]
-	return owns || len(r.Appended[name]) > 0
+	return r.owns(name) || len(r.Appended[name]) > 0
 }

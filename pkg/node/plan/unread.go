@@ -105,13 +105,17 @@ func (p *planner) isUsed(top, name string) bool {
 
 // mentions reports whether a file that the config writes, outside a path, contains a text.
 func (p *planner) mentions(text, outside string) bool {
-	key := [2]string{text, outside}
+	return p.anyFileWith([2]string{text, outside}, text, func(name string) bool { return !within(name, outside) })
+}
+
+// anyFileWith reports whether one of the config's files that contain text counts. It remembers the result under key.
+func (p *planner) anyFileWith(key [2]string, text string, counts func(name string) bool) bool {
 	found, known := p.mentioned[key]
 	if known {
 		return found
 	}
 	for name := range p.filesWith(text) {
-		if !within(name, outside) {
+		if counts(name) {
 			found = true
 			break
 		}
@@ -124,9 +128,8 @@ func (p *planner) mentions(text, outside string) bool {
 func (p *planner) lintSuffix(at position, name string) {
 	var suffixes []string
 	switch dir := path.Dir(name); {
-	case slices.Contains([]string{"/etc/sysctl.d", "/etc/modules-load.d", "/etc/modprobe.d", "/etc/tmpfiles.d", "/etc/corebox/firewall.d", extensionsDir}, dir):
-		suffixes = []string{".conf"}
-	case within(dir, "/etc/systemd") && path.Ext(dir) == ".d":
+	case slices.Contains([]string{"/etc/sysctl.d", "/etc/modules-load.d", "/etc/modprobe.d", "/etc/tmpfiles.d", "/etc/corebox/firewall.d", extensionsDir}, dir),
+		within(dir, "/etc/systemd") && path.Ext(dir) == ".d":
 		suffixes = []string{".conf"}
 	case dir == "/etc/systemd/network":
 		suffixes = []string{".network", ".netdev", ".link"}

@@ -81,7 +81,7 @@ func (p *planner) newUser(at locator, u types.PasswdUser) []string {
 				gid = p.newID(at("uid"), p.group, nil, isTrue(u.System))
 			}
 			p.group = append(p.group, []string{u.Name, "x", gid, ""})
-		} else if p.Image.table("/etc/group").Find(u.Name) != nil && u.Name != "core" {
+		} else if tableOf(p.Image, "/etc/group").Find(u.Name) != nil && u.Name != "core" {
 			p.Errorf(at("name"), "%s is a system group; name a primary group for this user", u.Name)
 		}
 		gid = p.group.Find(u.Name)[fieldID]
@@ -116,7 +116,7 @@ func (p *planner) userGroups(at locator, u types.PasswdUser, entry []string) {
 			groups = append(groups, group[fieldName])
 		}
 	}
-	for _, standard := range p.Image.table("/etc/group") {
+	for _, standard := range tableOf(p.Image, "/etc/group") {
 		if now := p.group.Find(standard[fieldName]); now != nil && slices.Contains(members(standard), u.Name) && slices.Contains(members(now), u.Name) {
 			groups = append(groups, now[fieldName])
 		}
@@ -180,11 +180,7 @@ func (p *planner) checkKeys(at position, text string) {
 	if strings.TrimSpace(text) == "" && !p.FailedAt(at) {
 		p.Errorf(at, "empty SSH key")
 	}
-	for line := range strings.Lines(text) {
-		line = strings.TrimSpace(line)
-		if line == "" || line[0] == '#' {
-			continue
-		}
+	for _, line := range KeyLines([]byte(text)) {
 		if err := authorized.Check(line); err != nil {
 			p.Errorf(at, "malformed SSH key: %v; expected the whole line of a .pub file", err)
 			return

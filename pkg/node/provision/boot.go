@@ -7,7 +7,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"io/fs"
 	"os"
 	"slices"
 	"strings"
@@ -251,10 +250,7 @@ func (b *boot) find(ctx context.Context) (data source.Data, err error) {
 
 // reachable reports whether somebody can log in without a config.
 func (n *Node) reachable() bool {
-	return session.IsDevelopment(n.Host.Root) || slices.ContainsFunc([]string{keyCredentials, "etc/ssh/authorized_keys.d/*"}, func(pattern string) bool {
-		found, _ := fs.Glob(n.Host.Root, pattern)
-		return len(found) > 0
-	})
+	return session.IsDevelopment(n.Host.Root) || len(glob(n.Host.Root, keyCredentials, "etc/ssh/authorized_keys.d/*")) > 0
 }
 
 func (b *boot) commit(changes []change.Change) error {

@@ -56,9 +56,7 @@ func (b *boot) rebootForDisks() (rebooting bool) {
 		return false
 	}
 	b.logf("rebooting to mount the new disks")
-	if err := b.shutDown("reboot.target"); err != nil {
-		b.warn(err)
-		return false
-	}
-	return true
+	err := b.shutDown("reboot.target")
+	b.warn(err)
+	return err == nil
 }

@@ -14,6 +14,7 @@ import (
 
 	"github.com/corebox-os/corebox/pkg/base/atomicfile"
 	"github.com/corebox-os/corebox/pkg/base/jsonfile"
+	"github.com/corebox-os/corebox/pkg/base/lists"
 	"github.com/corebox-os/corebox/pkg/boot/etc"
 	"github.com/corebox-os/corebox/pkg/model/project"
 	"github.com/corebox-os/corebox/pkg/node/change"
@@ -124,11 +125,7 @@ func withEtcOf(now, before plan.Record) (r plan.Record, differs bool) {
 	r.Appended = mergeEtc(now.Appended, before.Appended)
 	r.Written = mergeEtc(now.Written, before.Written)
 	r.Created = slices.DeleteFunc(slices.Clone(now.Created), isInEtc)
-	for _, name := range before.Created {
-		if isInEtc(name) {
-			r.Created = append(r.Created, name)
-		}
-	}
+	r.Created = append(r.Created, lists.Filter(before.Created, isInEtc)...)
 	sameFiles := maps.Equal(r.Written, now.Written) && maps.EqualFunc(r.Appended, now.Appended, slices.Equal)
 	sameAccounts := slices.Equal(r.Users, now.Users) && slices.Equal(r.Accounts, now.Accounts)
 	return r, !sameFiles || !sameAccounts || !maps.Equal(r.Enabled, now.Enabled)

@@ -11,6 +11,7 @@ import (
 
 	"github.com/corebox-os/corebox/pkg/base/atomicfile"
 	"github.com/corebox-os/corebox/pkg/base/hostnet"
+	"github.com/corebox-os/corebox/pkg/base/lists"
 	"github.com/corebox-os/corebox/pkg/login/sshconfig"
 	"github.com/corebox-os/corebox/pkg/model/firewall/rules"
 	"github.com/corebox-os/corebox/pkg/node/change"
@@ -33,11 +34,7 @@ func CheckFirewall(files []string) ([]string, error) {
 	if err := config.Err(); err != nil {
 		return nil, err
 	}
-	var lines []string
-	for _, rule := range config.Rules {
-		lines = append(lines, rule.String())
-	}
-	return lines, nil
+	return lists.Map(config.Rules, rules.Rule.String), nil
 }
 
 // earlierConnectionsFile lists the SSH connections that existed when the firewall of a config on

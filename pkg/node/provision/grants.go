@@ -150,8 +150,13 @@ func (k keyFiles) without(g grant, anyForm bool) (removal change.Change, lines i
 }
 
 // keyFileNames returns the files of authorized keys of all users.
-func keyFileNames(root fs.FS) (names []string) {
-	for _, pattern := range []string{plan.KeysDir[1:] + "/*", "var/home/*/.ssh/authorized_keys", "var/root/.ssh/authorized_keys"} {
+func keyFileNames(root fs.FS) []string {
+	return glob(root, plan.KeysDir[1:]+"/*", "var/home/*/.ssh/authorized_keys", "var/root/.ssh/authorized_keys")
+}
+
+// glob returns the absolute paths that match the patterns, which are relative to root.
+func glob(root fs.FS, patterns ...string) (names []string) {
+	for _, pattern := range patterns {
 		found, _ := fs.Glob(root, pattern) // the patterns are valid
 		for _, name := range found {
 			names = append(names, "/"+name)

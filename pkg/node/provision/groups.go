@@ -8,6 +8,7 @@ import (
 
 	"github.com/coreos/ignition/v2/config/v3_5/types"
 
+	"github.com/corebox-os/corebox/pkg/base/lists"
 	"github.com/corebox-os/corebox/pkg/node/change"
 	"github.com/corebox-os/corebox/pkg/node/config"
 	"github.com/corebox-os/corebox/pkg/node/config/document"
@@ -29,11 +30,8 @@ type appliedGroup struct {
 // appliedGroups is stored in the same transaction as the changes that it describes.
 type appliedGroups map[string]appliedGroup
 
-func (g appliedGroups) layers() (layers []plan.Layer) {
-	for _, name := range slices.Sorted(maps.Keys(g)) {
-		layers = append(layers, plan.Layer{Group: name, Record: g[name].Record})
-	}
-	return layers
+func (g appliedGroups) layers() []plan.Layer {
+	return lists.Map(slices.Sorted(maps.Keys(g)), func(name string) plan.Layer { return plan.Layer{Group: name, Record: g[name].Record} })
 }
 
 // A stack plans the configs of groups one after the other, and writes nothing.
@@ -73,10 +71,7 @@ func remoteURL(f types.File) string {
 }
 
 func refusal(report *document.Report) error {
-	var lines []string
-	for _, problem := range report.Errors() {
-		lines = append(lines, problem.String())
-	}
+	lines := lists.Map(report.Errors(), document.Problem.String)
 	return fmt.Errorf("cannot apply the config: %s", strings.Join(lines, "; "))
 }
 

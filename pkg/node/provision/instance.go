@@ -3,6 +3,7 @@
 package provision
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -296,10 +297,7 @@ func (b *boot) isCopy(instance string, data source.Data, last offer) bool {
 }
 
 func offeredName(config, files plan.Record) string {
-	if name := config.Written[hostnameFile]; name != "" {
-		return name
-	}
-	return files.Written[hostnameFile]
+	return cmp.Or(config.Written[hostnameFile], files.Written[hostnameFile])
 }
 
 // reportOffer makes `nodectl health` fail while the platform's config is not applied in full.

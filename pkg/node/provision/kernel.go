@@ -24,7 +24,7 @@ func (b *boot) rebootForArguments() (rebooting bool) {
 	staged, err := b.StageArguments()
 	if err == nil && staged {
 		b.logf("rebooting to use the kernel arguments of the config")
-		err = b.Run("systemctl", "--no-block", "--job-mode=replace-irreversibly", "start", "reboot.target")
+		err = b.shutDown("reboot.target")
 	}
 	if err != nil {
 		b.logf("warning: the kernel arguments of the config are not in effect: %v", err)

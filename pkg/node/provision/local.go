@@ -49,7 +49,7 @@ func Local(log io.Writer) (*Node, error) {
 		Root: os.DirFS("/"), MetadataURL: "http://169.254.169.254", WireServerURL: "http://168.63.129.16",
 		Drives: n.localDrives, GuestInfo: n.guestInfo(), AzureDisc: n.azureDisc, IPv6MetadataURLs: linkLocalMetadataURLs,
 		Client: fetch.Client{Timeout: 5 * time.Minute, Retrying: func(err error) {
-			err = errors.Join(err, refreshDNS())
+			err = errors.Join(err, resolv.Update("/")) // in place of corebox-resolv.service, which starts after provisioning
 			if time.Since(reported) > 15*time.Second {
 				reported = time.Now()
 				n.logf("%v; retrying", err)
@@ -74,11 +74,6 @@ func linkLocalMetadataURLs() (urls []string) {
 		}
 	}
 	return urls
-}
-
-// refreshDNS stands in for corebox-resolv.service, which starts after provisioning.
-func refreshDNS() error {
-	return resolv.Update("/")
 }
 
 func run(command ...string) error {

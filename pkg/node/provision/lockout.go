@@ -5,7 +5,6 @@ package provision
 import (
 	"cmp"
 	"fmt"
-	"io/fs"
 	"os"
 	"reflect"
 	"slices"
@@ -40,12 +39,7 @@ func (n *Node) accessAfter(changes []change.Change) plan.Access {
 
 // loginFiles returns what the parsers of sshd and sudo need of the node after some changes.
 func (n *Node) loginFiles(changes []change.Change) (files *plan.Overlay, names []string, hostname string) {
-	for _, pattern := range []string{"etc/sudoers.d/*", "etc/ssh/*/*", "etc/corebox/firewall.d/*", "etc/systemd/system/sshd.service", "etc/systemd/system/sshd.service.d/*"} {
-		found, _ := fs.Glob(os.DirFS(n.Root), pattern) // the patterns are valid
-		for _, name := range found {
-			names = append(names, "/"+name)
-		}
-	}
+	names = glob(os.DirFS(n.Root), "etc/sudoers.d/*", "etc/ssh/*/*", "etc/corebox/firewall.d/*", "etc/systemd/system/sshd.service", "etc/systemd/system/sshd.service.d/*")
 	for _, c := range changes {
 		names = append(names, c.Path)
 	}
@@ -160,7 +154,7 @@ func (n *Node) checkTrialAccess() error {
 // without its config would be of no more use.
 func (b *boot) warnOfLockout() {
 	loss := plan.Access{}.Loss(b.accessAfter(nil))
-	credentials, _ := fs.Glob(b.Host.Root, keyCredentials) // the pattern is valid
+	credentials := glob(b.Host.Root, keyCredentials)
 	if loss == nil || b.allowsLockout(nil) || len(credentials) > 0 || session.IsDevelopment(b.Host.Root) {
 		return
 	}

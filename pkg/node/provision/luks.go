@@ -23,13 +23,8 @@ const (
 )
 
 // UnlockVolumes opens the encrypted volumes that the first boot set up.
-func (n *Node) UnlockVolumes(ctx context.Context) error {
-	err := n.unlockVolumes(ctx)
-	n.noteLocked(err)
-	return err
-}
-
-func (n *Node) unlockVolumes(ctx context.Context) error {
+func (n *Node) UnlockVolumes(ctx context.Context) (err error) {
+	defer func() { n.noteLocked(err) }()
 	var volumes []disks.Encrypted
 	if err := jsonfile.Read(n.path(volumesFile), &volumes); err != nil {
 		return fmt.Errorf("cannot read %s: %w", volumesFile, err)

@@ -8,6 +8,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/corebox-os/corebox/pkg/base/lists"
 	"github.com/corebox-os/corebox/pkg/model/firewall/rules"
 	"github.com/corebox-os/corebox/pkg/node/change"
 	"github.com/corebox-os/corebox/pkg/node/config/document"
@@ -46,10 +47,7 @@ func (m *Model) Settings(group string) (all []string) {
 
 // Logins describes the users of the model's configs, and each way to log in.
 func (m *Model) Logins() (all []string) {
-	var names []string
-	for _, c := range m.Net() {
-		names = append(names, c.Path)
-	}
+	names := lists.Map(m.Net(), func(c change.Change) string { return c.Path })
 	logins, _ := plan.FindLogins(&m.Overlay, names, "", time.Now(), plan.KeyOrigins{}) // the model never fails
 	hasLogin := map[string]bool{"root": true, "core": true}                            // which every node has
 	for _, l := range logins {

@@ -8,7 +8,6 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
-	"io/fs"
 	"path"
 	"slices"
 	"strings"
@@ -82,12 +81,9 @@ func (b *boot) networkFiles(ctx context.Context, data source.Data) (files []netw
 // networkChanges also removes the files of an earlier first boot that failed.
 func (n *Node) networkChanges(files []network.File) (changes []change.Change, err error) {
 	wanted := map[string]change.Entry{}
-	for _, pattern := range []string{"", "*.d/"} {
-		old, _ := fs.Glob(n.Host.Root, network.Dir[1:]+pattern+platformPrefix+"*") // the pattern is valid
-		for _, name := range old {
-			if !strings.HasSuffix(name, ".d") {
-				wanted["/"+name] = change.Entry{}
-			}
+	for _, name := range glob(n.Host.Root, network.Dir[1:]+platformPrefix+"*", network.Dir[1:]+"*.d/"+platformPrefix+"*") {
+		if !strings.HasSuffix(name, ".d") {
+			wanted[name] = change.Entry{}
 		}
 	}
 	for _, f := range files {

@@ -8,6 +8,7 @@ import (
 
 	"github.com/coreos/ignition/v2/config/v3_5/types"
 
+	"github.com/corebox-os/corebox/pkg/base/lists"
 	"github.com/corebox-os/corebox/pkg/login/authorized"
 	"github.com/corebox-os/corebox/pkg/node/change"
 	"github.com/corebox-os/corebox/pkg/node/config"
@@ -138,10 +139,7 @@ func (r *refresh) forgiveReentered(before, after []grant) {
 // offerKeysOf lets a config that is refused change the keys of its users, as at a first boot. The
 // new owner of a copy could otherwise not log in to see why.
 func (r *refresh) offerKeysOf(refused *config.Config) {
-	var users []types.PasswdUser
-	for _, login := range admissible(refused) {
-		users = append(users, login.User)
-	}
+	users := lists.Map(admissible(refused), func(login config.Login) types.PasswdUser { return login.User })
 	grants := configGrants(accountsOnly(users))
 	grants = slices.DeleteFunc(grants, func(g grant) bool { return authorized.Check(g.Line) != nil })
 	others := slices.DeleteFunc(slices.Clone(r.last.Keys), func(old grant) bool {

@@ -10,6 +10,9 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/coreos/ignition/v2/config/v3_5/types"
+
+	"github.com/corebox-os/corebox/pkg/base/lists"
 	"github.com/corebox-os/corebox/pkg/node/config"
 	"github.com/corebox-os/corebox/pkg/node/config/document"
 )
@@ -57,16 +60,10 @@ func omissions(d Document) []document.Problem {
 }
 
 // products names the files, links and units that a document creates.
-func products(d Document) (names []string) {
+func products(d Document) []string {
 	c := loadOffline(d.Text)
-	for _, f := range c.Storage.Files {
-		names = append(names, f.Path)
-	}
-	for _, l := range c.Storage.Links {
-		names = append(names, l.Path)
-	}
-	for _, u := range c.Systemd.Units {
-		names = append(names, u.Name)
-	}
-	return names
+	files := lists.Map(c.Storage.Files, func(f types.File) string { return f.Path })
+	links := lists.Map(c.Storage.Links, func(l types.Link) string { return l.Path })
+	units := lists.Map(c.Systemd.Units, func(u types.Unit) string { return u.Name })
+	return slices.Concat(files, links, units)
 }

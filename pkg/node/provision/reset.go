@@ -11,6 +11,7 @@ import (
 
 	"github.com/coreos/ignition/v2/config/v3_5/types"
 
+	"github.com/corebox-os/corebox/pkg/base/lists"
 	"github.com/corebox-os/corebox/pkg/disk/mirror"
 	"github.com/corebox-os/corebox/pkg/disk/sealed/handover"
 	"github.com/corebox-os/corebox/pkg/node/config"
@@ -69,11 +70,9 @@ func (n *Node) CheckReset(ctx context.Context) (harms []string, err error) {
 	return append(harms, describeReturning(returning)...), err
 }
 
-func describeReturning(keys []string) (harms []string) {
-	for _, line := range keys {
-		harms = append(harms, "an SSH key that was removed here comes back, unless you remove it from the config source too: "+line)
-	}
-	return harms
+func describeReturning(keys []string) []string {
+	const harm = "an SSH key that was removed here comes back, unless you remove it from the config source too: "
+	return lists.Map(keys, func(line string) string { return harm + line })
 }
 
 // checkLockedReset cannot read STATE. It takes the disks from the config source, and any key that the header lacks for a removed one.

@@ -13,6 +13,7 @@ import (
 
 	"github.com/corebox-os/corebox/pkg/base/account"
 	"github.com/corebox-os/corebox/pkg/base/jsonfile"
+	"github.com/corebox-os/corebox/pkg/base/lists"
 	"github.com/corebox-os/corebox/pkg/boot/firstboot"
 	"github.com/corebox-os/corebox/pkg/login/sshconfig/revocation"
 	"github.com/corebox-os/corebox/pkg/node/change"
@@ -66,11 +67,8 @@ func (n *Node) withoutRevoked(grants []grant) []grant {
 	})
 }
 
-func keysOf(grants []grant) (keys []string) {
-	for _, g := range grants {
-		keys = append(keys, keyOf(g.Line))
-	}
-	return keys
+func keysOf(grants []grant) []string {
+	return lists.Map(grants, func(g grant) string { return keyOf(g.Line) })
 }
 
 // givenKeys returns all keys that the node is known to have had from a config or a platform.

@@ -10,6 +10,7 @@ import (
 	"strings"
 
 	"github.com/corebox-os/corebox/pkg/base/drainer"
+	"github.com/corebox-os/corebox/pkg/base/lists"
 	"github.com/corebox-os/corebox/pkg/model/baseline"
 	"github.com/corebox-os/corebox/pkg/model/errcode"
 	"github.com/corebox-os/corebox/pkg/node/change"
@@ -47,9 +48,7 @@ func newServiceGate(changes []change.Change, steps unitset.Steps, known []unit) 
 	statesUnknown := len(known) == 0 && len(g.Units) > 0
 	g.Interrupts = statesUnknown || slices.ContainsFunc(known, unit.mayRun)
 	for _, u := range known {
-		if !slices.Contains(g.Units, u.name) {
-			g.Units = append(g.Units, u.name)
-		}
+		g.Units = lists.AppendNew(g.Units, u.name)
 	}
 	for _, c := range changes {
 		if path.Dir(c.Path) == nodedconf.ServicesDir {
@@ -191,11 +190,7 @@ type resultKey struct {
 func resultKeyOf(r drainer.Result) resultKey { return resultKey{r.Kind, r.ID} }
 
 func find(results []drainer.Result, like drainer.Result) (drainer.Result, bool) {
-	i := slices.IndexFunc(results, func(r drainer.Result) bool { return resultKeyOf(r) == resultKeyOf(like) })
-	if i < 0 {
-		return drainer.Result{}, false
-	}
-	return results[i], true
+	return lists.Find(results, func(r drainer.Result) bool { return resultKeyOf(r) == resultKeyOf(like) })
 }
 
 func describe(r drainer.Result) error {

@@ -86,7 +86,7 @@ func (b *boot) applyWithDisks(ctx context.Context, d Document, c, toSetUp *confi
 	if err != nil {
 		return err
 	}
-	// The volumes come BEFORE their mount units: see unlockVolumes.
+	// The volumes come BEFORE their mount units: see UnlockVolumes.
 	return b.commit(slices.Concat(volumes, changes, record))
 }
 

@@ -5,7 +5,6 @@ package provision
 import (
 	"bytes"
 	"context"
-	"io/fs"
 
 	"github.com/corebox-os/corebox/pkg/node/config"
 	"github.com/corebox-os/corebox/pkg/node/config/document"
@@ -17,10 +16,7 @@ import (
 // hadLogins reports whether an earlier boot has admitted anybody. Releases before 0.3.0 leave no
 // usedFile, so it also looks for keys beside an sshd that has run. Call it BEFORE this boot stores keys.
 func (n *Node) hadLogins() bool {
-	has := func(pattern string) bool {
-		found, _ := fs.Glob(n.Host.Root, pattern) // the patterns are valid
-		return len(found) > 0
-	}
+	has := func(pattern string) bool { return len(glob(n.Host.Root, pattern)) > 0 }
 	if !has("var/lib/corebox/ssh/ssh_host_*_key") {
 		return n.exists(usedFile)
 	}

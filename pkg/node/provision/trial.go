@@ -243,15 +243,7 @@ func (n *Node) revertGroups(reason error) ([]change.Change, error) {
 
 // ConfirmGroups makes a trial final.
 func (n *Node) ConfirmGroups(id string) error {
-	if err := n.confirmGroups(id); err != nil {
-		return err
-	}
-	n.openProjects()
-	return nil
-}
-
-func (n *Node) confirmGroups(id string) error {
-	return n.trialLocked(func() error {
+	err := n.trialLocked(func() error {
 		state, err := n.trialState()
 		switch {
 		case err != nil:
@@ -266,6 +258,10 @@ func (n *Node) confirmGroups(id string) error {
 		}
 		return n.stopTimer()
 	})
+	if err == nil {
+		n.openProjects()
+	}
+	return err
 }
 
 // RevertGroups undoes the trial of groups, if there is one, and returns the digest of each

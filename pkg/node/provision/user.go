@@ -9,7 +9,6 @@ import (
 	"github.com/coreos/ignition/v2/config/v3_5/types"
 
 	"github.com/corebox-os/corebox/pkg/base/account"
-	"github.com/corebox-os/corebox/pkg/node/config"
 	"github.com/corebox-os/corebox/pkg/node/config/document"
 	"github.com/corebox-os/corebox/pkg/node/plan"
 )
@@ -31,10 +30,8 @@ func AddUser(root string, user types.PasswdUser) error {
 		if n.undoLog().Open() {
 			return errOnTrial
 		}
-		var c config.Config
 		var report document.Report
-		c.Passwd.Users = []types.PasswdUser{user}
-		p := plan.Make(&c, plan.Node{System: system{n.tree()}, InService: true}, &report)
+		p := plan.Make(accountsOnly([]types.PasswdUser{user}), plan.Node{System: system{n.tree()}, InService: true}, &report)
 		if report.Failed() {
 			return errors.New(report.Errors()[0].Message)
 		}

@@ -87,12 +87,9 @@ func (s *Source) open(c Choice, share string) (err error) {
 }
 
 // below returns the files of a directory that match a pattern. The directory's own name is no pattern.
-func below(dir, pattern string) (paths []string) {
+func below(dir, pattern string) []string {
 	names, _ := fs.Glob(os.DirFS(dir), pattern) // the patterns are valid
-	for _, name := range names {
-		paths = append(paths, filepath.Join(dir, name))
-	}
-	return paths
+	return lists.Map(names, func(name string) string { return filepath.Join(dir, name) })
 }
 
 const expectedImage = "expected a release's ISO, a directory of such ISOs, or a slot directory such as build/slot of 'make image'"

@@ -34,7 +34,7 @@ func (h Host) RecordHosterKeys(ctx context.Context, add func(name string, data [
 	if !isComplete {
 		return errors.New("cannot read a config that the user data includes")
 	}
-	add(hosterKeysFile, []byte("# The SSH keys that the hoster listed at the installation.\n"+strings.Join(fingerprints(keys), "\n")))
+	add(hosterKeysFile, []byte("# The SSH keys that the hoster listed at the installation.\n"+strings.Join(lists.Map(keys, fingerprint), "\n")))
 	return nil
 }
 
@@ -58,7 +58,7 @@ func (h Host) rescueKeys(ctx context.Context, seed Data) (keys []string, err err
 	if seed.hosterKeys == nil {
 		return keys, errors.New("the hoster's user data is not read, because the installation has not recorded which of its keys are old")
 	}
-	old := slices.Concat(Lines(string(seed.hosterKeys)), fingerprints(installed))
+	old := slices.Concat(Lines(string(seed.hosterKeys)), lists.Map(installed, fingerprint))
 	offered, _, err := h.hosterKeys(ctx, seed)
 	for _, key := range offered {
 		if !slices.Contains(old, fingerprint(key)) {
@@ -82,8 +82,4 @@ func fingerprint(line string) string {
 		return ""
 	}
 	return ssh.FingerprintSHA256(key)
-}
-
-func fingerprints(lines []string) []string {
-	return lists.Map(lines, fingerprint)
 }

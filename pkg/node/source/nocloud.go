@@ -3,6 +3,7 @@
 package source
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -75,9 +76,7 @@ func (h Host) noCloud(ctx context.Context) (Data, error) {
 	if err != nil {
 		return Data{}, fmt.Errorf("cannot read the seed of ds=nocloud: %w", err)
 	}
-	if hostname != "" {
-		data.Hostname = hostname
-	}
+	data.Hostname = cmp.Or(hostname, data.Hostname)
 	return data, nil
 }
 

@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/corebox-os/corebox/pkg/base/lists"
 	"github.com/corebox-os/corebox/pkg/node/config/document"
 )
 
@@ -139,9 +140,7 @@ func (r reader) wired(l *link, name string, sections *node) {
 	if pattern := selector.Get("interface-name"); pattern != nil {
 		l.match.name = r.glob(pattern.NewScalar(strings.TrimSuffix(pattern.Text, ";")))
 	}
-	for _, driver := range r.words(selector.Get("driver")) {
-		l.match.driver = append(l.match.driver, r.glob(driver))
-	}
+	l.match.driver = lists.Map(r.words(selector.Get("driver")), r.glob)
 }
 
 // relations reads a profile's controller and parent, and its addresses.

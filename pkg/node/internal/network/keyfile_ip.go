@@ -4,6 +4,8 @@ import (
 	"net/netip"
 	"slices"
 	"strings"
+
+	"github.com/corebox-os/corebox/pkg/base/lists"
 )
 
 // numberedKeys removes keys such as address1 from a section, and returns them.
@@ -57,11 +59,7 @@ func (r reader) ipv6(l *link, n *node) {
 		l.set("Network", "IPv6PrivacyExtensions", numbered("no", "prefer-public", "yes")(r, privacy))
 	}
 	r.automatic(l, n, "IPv6AcceptRA", option{"ignore-auto-routes", "UseRoutePrefix", inverse})
-	for _, o := range []option{{"ignore-auto-dns", "UseDNS", inverse}, {"dhcp-hostname", "Hostname", dnsName}, {"dhcp-send-hostname", "SendHostname", boolean}} {
-		if value := n.Get(o.names); value != nil {
-			l.set("DHCPv6", o.key, o.value(r, value))
-		}
-	}
+	r.setGiven(l, n, "DHCPv6", []option{{"ignore-auto-dns", "UseDNS", inverse}, {"dhcp-hostname", "Hostname", dnsName}, {"dhcp-send-hostname", "SendHostname", boolean}})
 }
 
 func inverse(r reader, n *node) string { return yesNo(boolean(r, n) == "no") }
@@ -85,11 +83,7 @@ func (r reader) method(n *node, hasStatic bool, methods ...string) string {
 func (r reader) automatic(l *link, n *node, section string, options ...option) {
 	options = append(options, option{"ignore-auto-dns", "UseDNS", inverse}, option{"ignore-auto-dns", "UseDomains", inverse},
 		option{"route-metric", "RouteMetric", unsigned}, option{"route-table", "RouteTable", unsigned})
-	for _, o := range options {
-		if value := n.Get(o.names); value != nil {
-			l.set(section, o.key, o.value(r, value))
-		}
-	}
+	r.setGiven(l, n, section, options)
 	if r.isOn(n.Get("never-default")) || r.isOn(n.Get("ignore-auto-routes")) {
 		l.set(section, "UseGateway", "no")
 	}
@@ -139,11 +133,9 @@ func (r reader) static(l *link, n *node, more ...string) bool {
 }
 
 // fieldsOf splits a value at commas and semicolons. An empty field keeps its place.
-func fieldsOf(n *node) (fields []*node) {
-	for field := range strings.SplitSeq(strings.ReplaceAll(strings.TrimRight(n.Text, ";,"), ";", ","), ",") {
-		fields = append(fields, n.NewScalar(strings.TrimSpace(field)))
-	}
-	return fields
+func fieldsOf(n *node) []*node {
+	fields := strings.Split(strings.ReplaceAll(strings.TrimRight(n.Text, ";,"), ";", ","), ",")
+	return lists.Map(fields, func(field string) *node { return n.NewScalar(strings.TrimSpace(field)) })
 }
 
 func (r reader) keyfileRoute(l *link, n, options *node, defaults []setting) {

@@ -243,3 +243,12 @@ func only(n *node, prefix string) *node {
 	}
 	return part
 }
+
+// setGiven sets those of the options that n has. Each has one name, and other keys of n are left alone.
+func (r reader) setGiven(l *link, n *node, section string, options []option) {
+	for _, o := range options {
+		if value := n.Get(o.names); value != nil {
+			l.set(section, o.key, o.value(r, value))
+		}
+	}
+}

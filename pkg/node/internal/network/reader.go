@@ -7,6 +7,7 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/corebox-os/corebox/pkg/base/lists"
 	"github.com/corebox-os/corebox/pkg/node/config/document"
 )
 
@@ -57,14 +58,11 @@ func (r reader) need(n *node, key string) *node {
 }
 
 // words returns the elements of a list, or the parts of a string between spaces and commas.
-func (r reader) words(n *node) (list []*node) {
+func (r reader) words(n *node) []*node {
 	if n.Empty() || n.Kind >= document.List {
 		return r.Items(n)
 	}
-	for word := range strings.FieldsSeq(strings.NewReplacer(",", " ", ";", " ").Replace(n.Text)) {
-		list = append(list, n.NewScalar(word))
-	}
-	return list
+	return lists.Map(strings.Fields(strings.NewReplacer(",", " ", ";", " ").Replace(n.Text)), n.NewScalar)
 }
 
 // add defines a link. After an error it returns one that is not part of the Config.
@@ -101,8 +99,8 @@ func (r reader) referOrImply(n *node) *link {
 	if l := r.config.find(n.Text); l != nil {
 		return l
 	}
-	if i := slices.IndexFunc(r.config.links, func(l *link) bool { return l.name == n.Text }); i >= 0 {
-		return r.config.links[i]
+	if l, found := lists.Find(r.config.links, func(l *link) bool { return l.name == n.Text }); found {
+		return l
 	}
 	l := r.add(n.At, ethernet, n.Text)
 	l.match.name = r.name(n)

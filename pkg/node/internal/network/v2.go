@@ -57,17 +57,13 @@ func (r reader) v2Link(n *node, k kind) *link {
 		oneOf("manual")(r, mode)
 		l.manual, l.optional = true, true
 	}
-	for _, o := range []option{
+	r.setGiven(l, n, "Network", []option{
 		{"critical", "KeepConfiguration", boolean},
 		{"ignore-carrier", "ConfigureWithoutCarrier", boolean},
 		{"ipv6-privacy", "IPv6PrivacyExtensions", boolean},
 		{"emit-lldp", "EmitLLDP", boolean},
 		{"ipv6-mtu", "IPv6MTUBytes", between(1280, 65535)},
-	} {
-		if value := n.Get(o.names); value != nil {
-			l.set("Network", o.key, o.value(r, value))
-		}
-	}
+	})
 	r.v2Automatic(l, n)
 	r.v2Addresses(l, n)
 	r.v2Routes(l, n)
@@ -82,20 +78,14 @@ func (r reader) v2Match(l *link, n *node) {
 	if r.Bool(n.Get("wakeonlan")) {
 		l.set(udevSection, "WakeOnLan", "magic")
 	}
-	for _, o := range offloadOptions() {
-		if value := n.Get(o.names); value != nil {
-			l.set(udevSection, o.key, o.value(r, value))
-		}
-	}
+	r.setGiven(l, n, udevSection, offloadOptions())
 	given := n.Get("match")
 	if !r.keys(given, "name", "macaddress", "driver") {
 		l.match.name = r.glob(n.NewScalar(n.Name))
 		return
 	}
 	l.match.name, l.match.mac = r.glob(given.Get("name")), r.mac(given.Get("macaddress"))
-	for _, driver := range r.words(given.Get("driver")) {
-		l.match.driver = append(l.match.driver, r.glob(driver))
-	}
+	l.match.driver = lists.Map(r.words(given.Get("driver")), r.glob)
 }
 
 // v2Automatic reads the keys of DHCP, router advertisements and link-local addresses.
@@ -120,11 +110,7 @@ func (r reader) v2Automatic(l *link, n *node) {
 	// In IPv6, routes and the MTU come from router advertisements.
 	v6 := n.Get("dhcp6-overrides")
 	l.settings = append(l.settings, r.settings(v6, "DHCPv6", both, "route-metric", "use-mtu", "use-routes")...)
-	for _, o := range []option{metric, useMTU, {"use-routes", "UseGateway", boolean}, both[0]} {
-		if value := v6.Get(o.names); value != nil {
-			l.set("IPv6AcceptRA", o.key, o.value(r, value))
-		}
-	}
+	r.setGiven(l, v6, "IPv6AcceptRA", []option{metric, useMTU, {"use-routes", "UseGateway", boolean}, both[0]})
 	ra := []option{{"use-dns", "UseDNS", boolean}, {"use-domains", "UseDomains", useDomains}, {"table", "RouteTable", unsigned}}
 	l.settings = append(l.settings, r.settings(n.Get("ra-overrides"), "IPv6AcceptRA", ra)...)
 	if mode := n.Get("ipv6-address-generation"); mode != nil && oneOf("eui64", "stable-privacy")(r, mode) == "stable-privacy" {

@@ -8,6 +8,7 @@ import (
 
 	systemd "github.com/coreos/go-systemd/v22/unit"
 
+	"github.com/corebox-os/corebox/pkg/base/lists"
 	"github.com/corebox-os/corebox/pkg/node/change"
 )
 
@@ -86,11 +87,9 @@ func newSwitcher(t Transition, concerned []string) *switcher {
 		Transition: t, dependents: t.dependents(all), triggers: t.triggers(all), reachable: t.After.reachable(), wasReachable: t.Before.reachable(),
 		changed: group{}, gone: group{}, halted: group{}, restarted: group{}, reloaded: group{},
 	}
-	for _, name := range all {
-		if !isTemplate(name) && (slices.Contains(concerned, name) || slices.Contains(concerned, Pattern(templateOf(name)))) {
-			s.names = append(s.names, name)
-		}
-	}
+	s.names = lists.Filter(all, func(name string) bool {
+		return !isTemplate(name) && (slices.Contains(concerned, name) || slices.Contains(concerned, Pattern(templateOf(name))))
+	})
 	s.wanted, s.wasWanted = s.wantedIn(t.After, s.reachable), s.wantedIn(t.Before, s.wasReachable)
 	return s
 }
@@ -176,12 +175,9 @@ func (s *switcher) checkReferences() {
 
 // findGone finds the units that are removed or masked, those that nothing starts any more, and those that depend on them.
 func (s *switcher) findGone() {
-	var staying []string
-	for _, name := range s.names {
-		if s.After.Unit(name) != nil && !s.isAbandoned(name) && s.States[name].runs() {
-			staying = append(staying, name)
-		}
-	}
+	staying := lists.Filter(s.names, func(name string) bool {
+		return s.After.Unit(name) != nil && !s.isAbandoned(name) && s.States[name].runs()
+	})
 	inUse := closure(staying, s.After.pulls)
 	for _, name := range s.names {
 		isGone := s.After.Unit(name) == nil || s.losesService(name, s.Before, s.After) || s.isAbandoned(name) && !inUse[name]

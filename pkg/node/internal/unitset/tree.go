@@ -4,9 +4,9 @@ import (
 	"io/fs"
 	"maps"
 	"path"
-	"slices"
 	"strings"
 
+	"github.com/corebox-os/corebox/pkg/base/lists"
 	"github.com/corebox-os/corebox/pkg/node/change"
 )
 
@@ -99,16 +99,13 @@ func (t tree) ReadDir(dir string) ([]fs.DirEntry, error) {
 			delete(entries, first)
 		}
 	}
-	return slices.SortedFunc(maps.Values(entries), func(a, b fs.DirEntry) int { return strings.Compare(a.Name(), b.Name()) }), nil
+	return lists.InKeyOrder(entries), nil
 }
 
 // list returns the paths in a directory.
-func (t tree) list(dir string) (names []string) {
+func (t tree) list(dir string) []string {
 	entries, _ := t.ReadDir(dir)
-	for _, e := range entries {
-		names = append(names, path.Join(dir, e.Name()))
-	}
-	return names
+	return lists.Map(entries, func(e fs.DirEntry) string { return path.Join(dir, e.Name()) })
 }
 
 // A plannedEntry is an fs.DirEntry of something that is not written yet.

@@ -139,11 +139,8 @@ func (s *Set) addDependencies(u *Unit, names []string) {
 		return
 	}
 	prefix, instance, _ := splitName(u.Name)
-	named := func(keys ...string) (units []string) {
-		for _, word := range u.words(keys...) {
-			units = append(units, s.resolve(instantiate(word, cmp.Or(instance, prefix))))
-		}
-		return units
+	named := func(keys ...string) []string {
+		return lists.Map(u.words(keys...), func(word string) string { return s.resolve(instantiate(word, cmp.Or(instance, prefix))) })
 	}
 	required := slices.Concat(named("Requires", "BindsTo"), s.linked(names, ".requires"))
 	u.requires = slices.Concat(required, named("Requisite"))
