@@ -5,6 +5,8 @@ import (
 	"slices"
 
 	clientv3 "go.etcd.io/etcd/client/v3"
+
+	"github.com/corebox-os/corebox/pkg/base/lists"
 )
 
 // NamesOnly leaves the values out of a read.
@@ -26,8 +28,7 @@ func combine(options []Option) Option {
 
 // Fetch is Read by means of Query.Fetch.
 func (k Key[T]) Fetch(ctx context.Context, store clientv3.KV, options ...Option) (e Entry[T], err error) {
-	revision, err := k.ToEntry(&e).Fetch(ctx, store, options...)
-	e.ReadAt = revision
+	e.ReadAt, err = k.ToEntry(&e).Fetch(ctx, store, options...)
 	return e, err
 }
 
@@ -49,12 +50,9 @@ func (m Map[T]) FetchValues(ctx context.Context, store clientv3.KV, options ...O
 }
 
 // FetchNames returns the sorted names of the map.
-func (m Map[T]) FetchNames(ctx context.Context, store clientv3.KV, options ...Option) (names []string, _ error) {
+func (m Map[T]) FetchNames(ctx context.Context, store clientv3.KV, options ...Option) ([]string, error) {
 	entries, _, err := m.Fetch(ctx, store, append([]Option{NamesOnly()}, options...)...)
-	for _, e := range entries {
-		names = append(names, e.Name)
-	}
-	return names, err
+	return lists.Map(entries, func(e Entry[T]) string { return e.Name }), err
 }
 
 // ClusterID returns the ID of the store that has the map. It needs no quorum.
@@ -105,12 +103,9 @@ func (m Map[T]) ListAfter(ctx context.Context, store clientv3.KV, conditions []C
 	var entries []Entry[T]
 	list := []Query{m.ToEntries(&entries)}
 	reply, err := Request(ctx, store, conditions, slices.Concat(writes, reads(list, []Option{NamesOnly()}))...)
-	if err != nil {
-		return nil, err
-	}
-	if !reply.Succeeded {
+	if err == nil && !reply.Succeeded {
 		return nil, ErrConflict
 	}
-	err = distribute(reply, list)
+	_, err = distribute(list, reply, err)
 	return entries, err
 }

@@ -90,8 +90,7 @@ func entryOf[T any](kv *mvccpb.KeyValue, prefix string, readAt int64) Entry[T] {
 
 // Read fails only with the store.
 func (k Key[T]) Read(ctx context.Context, store clientv3.KV, options ...Option) (e Entry[T], err error) {
-	revision, err := ReadAll(ctx, store, []Query{k.ToEntry(&e)}, options...)
-	e.ReadAt = revision
+	e.ReadAt, err = ReadAll(ctx, store, []Query{k.ToEntry(&e)}, options...)
 	return e, err
 }
 

@@ -86,31 +86,23 @@ func (q Query) takeAll(response *pb.RangeResponse, readAt int64) error {
 // ReadAll runs queries in ONE transaction, and returns the store's revision. What the caller's role may not read seems absent.
 func ReadAll(ctx context.Context, store clientv3.KV, queries []Query, options ...Option) (revision int64, err error) {
 	reply, err := Request(ctx, store, nil, reads(queries, options)...)
-	if err != nil {
-		return 0, err
-	}
-	return reply.Header.GetRevision(), distribute(reply, queries)
+	return distribute(queries, reply, err)
 }
 
 // FetchAll is ReadAll that only ctx limits.
 func FetchAll(ctx context.Context, store clientv3.KV, queries []Query, options ...Option) (revision int64, err error) {
 	reply, err := store.Txn(ctx).Then(reads(queries, options)...).Commit()
-	if err != nil {
-		return 0, err
-	}
-	return reply.Header.GetRevision(), distribute(reply, queries)
+	return distribute(queries, reply, err)
 }
 
 // FetchRaw is FetchAll for a caller that decodes some keys itself. It returns the values of those that exist.
 func FetchRaw(ctx context.Context, store clientv3.KV, keys []string, options ...Option) (values map[string][]byte, revision int64, err error) {
 	values = map[string][]byte{}
-	var queries []Query
-	for _, key := range keys {
-		queries = append(queries, Query{keys: Range{Key: key}, take: func(kv *mvccpb.KeyValue, _ int64) error {
-			values[key] = kv.Value
-			return nil
-		}})
+	take := func(kv *mvccpb.KeyValue, _ int64) error {
+		values[string(kv.Key)] = kv.Value
+		return nil
 	}
+	queries := lists.Map(keys, func(key string) Query { return Query{keys: Range{Key: key}, take: take} })
 	revision, err = FetchAll(ctx, store, queries, options...)
 	return values, revision, err
 }
@@ -119,15 +111,18 @@ func reads(queries []Query, options []Option) []clientv3.Op {
 	return lists.Map(queries, func(q Query) clientv3.Op { return clientv3.OpGet(q.keys.Key, q.options(options)...) })
 }
 
-// distribute takes the reply to a transaction that has ended with the queries.
-func distribute(reply *clientv3.TxnResponse, queries []Query) error {
-	responses := reply.Responses[len(reply.Responses)-len(queries):]
-	for i, q := range queries {
-		if err := q.takeAll(responses[i].GetResponseRange(), reply.Header.GetRevision()); err != nil {
-			return err
+// distribute takes the outcome of a transaction that has ended with the queries, and returns the store's revision.
+func distribute(queries []Query, reply *clientv3.TxnResponse, err error) (revision int64, _ error) {
+	if err != nil {
+		return 0, err
+	}
+	revision = reply.Header.GetRevision()
+	for i, response := range reply.Responses[len(reply.Responses)-len(queries):] {
+		if err := queries[i].takeAll(response.GetResponseRange(), revision); err != nil {
+			return revision, err
 		}
 	}
-	return nil
+	return revision, nil
 }
 
 // Fetch runs a query outside a transaction, and returns the store's revision. Unlike any other read, it is refused for a key that the
