@@ -19,6 +19,7 @@ import (
 	"github.com/corebox-os/corebox/pkg/cluster/authority"
 	"github.com/corebox-os/corebox/pkg/cluster/local"
 	"github.com/corebox-os/corebox/pkg/cluster/registry"
+	"github.com/corebox-os/corebox/pkg/cluster/secret"
 )
 
 // secretVerbs are the subcommands of `nodectl secret`. None of them prints a value.
@@ -57,7 +58,7 @@ func secretName(ctx *ucli.Context) (string, error) {
 		return "", err
 	}
 	name := ctx.Args().First()
-	if err := authority.CheckSecretName(name); err != nil {
+	if err := secret.CheckName(name); err != nil {
 		return "", cli.Usagef("%w", err)
 	}
 	return name, nil
@@ -65,14 +66,14 @@ func secretName(ctx *ucli.Context) (string, error) {
 
 // A secretRow is a line of `nodectl secret list`.
 type secretRow struct {
-	authority.SecretSpec
-	Mode  string                           `json:"mode"` // in octal
-	Nodes map[string]authority.SecretState `json:"nodes"`
+	secret.Spec
+	Mode  string                  `json:"mode"` // in octal
+	Nodes map[string]secret.State `json:"nodes"`
 }
 
 func (c secretVerbs) list(ctx *ucli.Context) error {
 	return asOperator(ctx, func(call context.Context, a authority.Authority) error {
-		specs, err := a.Secrets(call)
+		specs, err := secret.List(call, a.Store)
 		if err != nil {
 			return err
 		}
@@ -84,7 +85,7 @@ func (c secretVerbs) list(ctx *ucli.Context) error {
 		rows := [][]string{{"NAME", "SELECTOR", "DELIVERED", "OWNER", "MODE", "RESTART", "UPDATED"}}
 		var notes []string
 		for _, s := range specs {
-			row := secretRow{SecretSpec: s, Mode: fmt.Sprintf("%04o", uint32(s.Mode)), Nodes: authority.SecretProgress(s, nodes)}
+			row := secretRow{Spec: s, Mode: fmt.Sprintf("%04o", uint32(s.Mode)), Nodes: secret.Progress(s, nodes)}
 			secrets = append(secrets, row)
 			users := strings.Join(slices.Concat(s.Restart.Units, s.Restart.Containers), ",")
 			rows = append(rows, []string{s.Name, describeScope(s), deliveredShare(row.Nodes), cmp.Or(s.Owner, "root"), row.Mode, users, s.Updated.Format(time.RFC3339)})
@@ -100,7 +101,7 @@ func (c secretVerbs) list(ctx *ucli.Context) error {
 	})
 }
 
-func describeScope(s authority.SecretSpec) string {
+func describeScope(s secret.Spec) string {
 	if s.Selector.String() == noNodes {
 		return "(none)"
 	}
@@ -108,18 +109,18 @@ func describeScope(s authority.SecretSpec) string {
 }
 
 // nodesIn returns the sorted names of the nodes that are in a state.
-func nodesIn(states map[string]authority.SecretState, state authority.SecretState) []string {
+func nodesIn(states map[string]secret.State, state secret.State) []string {
 	return slices.DeleteFunc(slices.Sorted(maps.Keys(states)), func(node string) bool { return states[node] != state })
 }
 
 // deliveredShare returns how many nodes have a secret, of those that should.
-func deliveredShare(states map[string]authority.SecretState) string {
-	earning := len(states) - len(nodesIn(states, authority.SecretWithheld))
-	return fmt.Sprintf("%d/%d", len(nodesIn(states, authority.SecretDelivered)), earning)
+func deliveredShare(states map[string]secret.State) string {
+	earning := len(states) - len(nodesIn(states, secret.Withheld))
+	return fmt.Sprintf("%d/%d", len(nodesIn(states, secret.Delivered)), earning)
 }
 
 // secretNotes explains why matching nodes do not have a secret.
-func secretNotes(s authority.SecretSpec, states map[string]authority.SecretState) (notes []string) {
+func secretNotes(s secret.Spec, states map[string]secret.State) (notes []string) {
 	if s.Selector.String() == noNodes {
 		return nil
 	}
@@ -127,13 +128,13 @@ func secretNotes(s authority.SecretSpec, states map[string]authority.SecretState
 		return []string{fmt.Sprintf("%s: no node matches the selector %s", s.Name, s.Selector)}
 	}
 	for _, kind := range []struct {
-		state authority.SecretState
+		state secret.State
 		note  string
 	}{
-		{authority.SecretFailed, "failed on %s; 'nodectl nodes' shows why"},
-		{authority.SecretPending, "not yet delivered to %s"},
-		{authority.SecretNodeDown, "not delivered to nodes that are down: %s"},
-		{authority.SecretWithheld, "withheld from nodes that chose their own labels: %s; grant the labels with 'nodectl label NODE KEY=VALUE'"},
+		{secret.Failed, "failed on %s; 'nodectl nodes' shows why"},
+		{secret.Pending, "not yet delivered to %s"},
+		{secret.Down, "not delivered to nodes that are down: %s"},
+		{secret.Withheld, "withheld from nodes that chose their own labels: %s; grant the labels with 'nodectl label NODE KEY=VALUE'"},
 	} {
 		nodes := nodesIn(states, kind.state)
 		if len(nodes) > 0 {
@@ -155,7 +156,7 @@ func (c secretVerbs) delete(ctx *ucli.Context) error {
 	if err := refuseDeletion(name, users); err != nil {
 		return err
 	}
-	return asOperator(ctx, func(call context.Context, a authority.Authority) error { return a.DeleteSecret(call, name) })
+	return asOperator(ctx, func(call context.Context, a authority.Authority) error { return secret.Delete(call, a.Store, name) })
 }
 
 // wait polls: it runs seldom, and the directory may not exist yet.

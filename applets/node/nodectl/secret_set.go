@@ -25,6 +25,7 @@ import (
 	"github.com/corebox-os/corebox/pkg/base/clock"
 	"github.com/corebox-os/corebox/pkg/cluster/authority"
 	"github.com/corebox-os/corebox/pkg/cluster/registry"
+	"github.com/corebox-os/corebox/pkg/cluster/secret"
 	"github.com/corebox-os/corebox/pkg/control/rollout"
 	"github.com/corebox-os/corebox/pkg/model/project"
 )
@@ -76,7 +77,7 @@ func (c secretVerbs) set(ctx *ucli.Context) error {
 		}
 	}
 	var nodes []registry.Entry
-	edit := func(s *authority.Secret) error {
+	edit := func(s *secret.Secret) error {
 		isNew := s.Version == ""
 		hasScope := ctx.IsSet("selector") || ctx.Bool("all") || ctx.Bool("no-nodes")
 		switch {
@@ -110,7 +111,7 @@ func (c secretVerbs) set(ctx *ucli.Context) error {
 				return err
 			}
 		}
-		spec, err := a.SetSecret(call, name, edit)
+		spec, err := secret.Set(call, a.Store, name, a.Now(), edit)
 		if err != nil {
 			return err
 		}
@@ -140,9 +141,9 @@ func (c secretVerbs) set(ctx *ucli.Context) error {
 var errOnlyChecked = errors.New("this is a dry run")
 
 // reachesNodes reports whether any node earns a secret, be it running or not.
-func reachesNodes(spec authority.SecretSpec, nodes []registry.Entry) bool {
-	states := authority.SecretProgress(spec, nodes)
-	return len(states) > len(nodesIn(states, authority.SecretWithheld))
+func reachesNodes(spec secret.Spec, nodes []registry.Entry) bool {
+	states := secret.Progress(spec, nodes)
+	return len(states) > len(nodesIn(states, secret.Withheld))
 }
 
 // isEchoed reports whether a value is one line with its newline, as echo and editors write a password.
@@ -152,7 +153,7 @@ func isEchoed(value []byte) bool {
 }
 
 // secretSettings checks the options, and returns a function that applies those that were given.
-func secretSettings(ctx *ucli.Context) (func(*authority.SecretSpec), error) {
+func secretSettings(ctx *ucli.Context) (func(*secret.Spec), error) {
 	if err := cmp.Or(ctl.Exclusive(ctx, "all", "selector"), ctl.Exclusive(ctx, "keep-value", "file"), ctl.Exclusive(ctx, "no-nodes", "selector", "all")); err != nil {
 		return nil, err
 	}
@@ -175,7 +176,7 @@ func secretSettings(ctx *ucli.Context) (func(*authority.SecretSpec), error) {
 		given := slices.Sorted(slices.Values(ctx.StringSlice(option)))
 		return slices.DeleteFunc(slices.Compact(given), func(name string) bool { return name == "" })
 	}
-	return func(s *authority.SecretSpec) {
+	return func(s *secret.Spec) {
 		if ctx.IsSet("selector") || ctx.Bool("all") || ctx.Bool("no-nodes") {
 			s.Selector = selector
 		}
@@ -210,7 +211,7 @@ func (c secretVerbs) readValue(path string) ([]byte, error) {
 		defer func() { _, _ = fmt.Fprintln(c.Err) }() // the same
 		return term.ReadPassword(int(os.Stdin.Fd()))
 	}
-	value, err := io.ReadAll(io.LimitReader(source, authority.MaxSecretSize+1))
+	value, err := io.ReadAll(io.LimitReader(source, secret.MaxSize+1))
 	if err != nil {
 		return nil, fmt.Errorf("cannot read the value: %w", err)
 	}
@@ -219,7 +220,7 @@ func (c secretVerbs) readValue(path string) ([]byte, error) {
 
 // followDelivery returns the nodes when none is pending, or when none has followed for too long.
 // They take turns, so patience is for each. It is short once one has failed: the others wait for that one.
-func followDelivery(ctx context.Context, a authority.Authority, spec authority.SecretSpec, patience time.Duration) (nodes []registry.Entry) {
+func followDelivery(ctx context.Context, a authority.Authority, spec secret.Spec, patience time.Duration) (nodes []registry.Entry) {
 	fewest, progress := math.MaxInt, time.Now()
 	for delay := 50 * time.Millisecond; ctx.Err() == nil && time.Since(progress) < patience; delay = min(2*delay, time.Second) {
 		limited, cancel := context.WithDeadline(ctx, progress.Add(patience))
@@ -227,15 +228,15 @@ func followDelivery(ctx context.Context, a authority.Authority, spec authority.S
 		cancel()
 		if err == nil {
 			nodes = latest
-			states := authority.SecretProgress(spec, nodes)
-			pending := len(nodesIn(states, authority.SecretPending))
+			states := secret.Progress(spec, nodes)
+			pending := len(nodesIn(states, secret.Pending))
 			if pending == 0 {
 				break
 			}
 			if pending < fewest {
 				fewest, progress = pending, time.Now()
 			}
-			if len(nodesIn(states, authority.SecretFailed)) > 0 {
+			if len(nodesIn(states, secret.Failed)) > 0 {
 				patience = min(patience, 3*time.Second)
 			}
 		}
@@ -245,19 +246,19 @@ func followDelivery(ctx context.Context, a authority.Authority, spec authority.S
 }
 
 // awaitDelivery waits for the nodes that are running and can take the secret.
-func (c secretVerbs) awaitDelivery(ctx context.Context, a authority.Authority, spec authority.SecretSpec, patience time.Duration) error {
+func (c secretVerbs) awaitDelivery(ctx context.Context, a authority.Authority, spec secret.Spec, patience time.Duration) error {
 	nodes := followDelivery(ctx, a, spec, patience)
 	if nodes == nil {
 		return fmt.Errorf("%s is stored, but the store then stopped responding; 'nodectl secret list' shows its delivery", spec.Name)
 	}
 
-	states := authority.SecretProgress(spec, nodes)
+	states := secret.Progress(spec, nodes)
 	_, _ = fmt.Fprintf(c.Out, "%s: delivered to %s nodes\n", spec.Name, deliveredShare(states)) // Flush reports the error
 	if err := c.Out.Flush(); err != nil {
 		return err
 	}
 	notes := secretNotes(spec, states)
-	lacking := slices.Concat(nodesIn(states, authority.SecretFailed), nodesIn(states, authority.SecretPending))
+	lacking := slices.Concat(nodesIn(states, secret.Failed), nodesIn(states, secret.Pending))
 	for _, n := range nodes {
 		if !slices.Contains(lacking, n.Name) {
 			continue

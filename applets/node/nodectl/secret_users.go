@@ -12,8 +12,8 @@ import (
 	"github.com/corebox-os/corebox/applets/internal/ctl"
 	"github.com/corebox-os/corebox/pkg/app/client/apps"
 	"github.com/corebox-os/corebox/pkg/base/lists"
-	"github.com/corebox-os/corebox/pkg/cluster/authority"
 	"github.com/corebox-os/corebox/pkg/cluster/registry"
+	"github.com/corebox-os/corebox/pkg/cluster/secret"
 )
 
 // A service that loses its secret runs on, and fails at its next start, when the cause is long forgotten.
@@ -45,10 +45,10 @@ func refuseDeletion(secret string, users []apps.SecretUser) error {
 }
 
 // refuseSelector fails if a node that needs a secret gets it before, and not after.
-func refuseSelector(before, after authority.SecretSpec, nodes []registry.Entry, users []apps.SecretUser) error {
-	earning := func(spec authority.SecretSpec, node string) bool {
-		state, matches := authority.SecretProgress(spec, nodes)[node]
-		return matches && state != authority.SecretWithheld
+func refuseSelector(before, after secret.Spec, nodes []registry.Entry, users []apps.SecretUser) error {
+	earning := func(spec secret.Spec, node string) bool {
+		state, matches := secret.Progress(spec, nodes)[node]
+		return matches && state != secret.Withheld
 	}
 	for _, user := range users {
 		at := slices.IndexFunc(user.Nodes, func(node string) bool { return earning(before, node) && !earning(after, node) })

@@ -6,8 +6,8 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/corebox-os/corebox/pkg/app/client/apps"
-	"github.com/corebox-os/corebox/pkg/cluster/authority"
 	"github.com/corebox-os/corebox/pkg/cluster/registry"
+	"github.com/corebox-os/corebox/pkg/cluster/secret"
 	"github.com/corebox-os/corebox/pkg/control/rollout"
 )
 
@@ -17,10 +17,10 @@ func TestASecretStaysWhereItIsNeeded(t *testing.T) {
 		labels := registry.Labels{"role": role}
 		nodes = append(nodes, registry.Entry{Node: registry.Node{Name: role + "1", Labels: labels, Granted: labels}})
 	}
-	spec := func(text string) authority.SecretSpec {
+	spec := func(text string) secret.Spec {
 		selector, err := rollout.ParseSelector(text)
 		require.NoError(t, err)
-		return authority.SecretSpec{Name: "password", Selector: selector}
+		return secret.Spec{Name: "password", Selector: selector}
 	}
 	users := []apps.SecretUser{{Name: "shop/db", Nodes: []string{"db1"}}}
 	require.ErrorContains(t, refuseSelector(spec("role"), spec("role=web"), nodes, users), "from db1: it is needed there by shop/db")

@@ -7,6 +7,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/corebox-os/corebox/pkg/base/lists"
 	"github.com/corebox-os/corebox/pkg/cluster/pki"
 	"github.com/corebox-os/corebox/pkg/cluster/registry"
 	"github.com/corebox-os/corebox/pkg/model/layout"
@@ -64,11 +65,9 @@ func (e *enrollment) admit(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	for _, entry := range entries {
-		if e.holder.has(entry.ID) { // an earlier attempt got another name
-			e.stored, e.node = entry.Node, entry.Node
-			return nil
-		}
+	if earlier, exists := lists.Find(entries, func(n registry.Entry) bool { return e.holder.has(n.ID) }); exists { // an earlier attempt got another name
+		e.stored, e.node = earlier.Node, earlier.Node
+		return nil
 	}
 	return e.admitNew()
 }

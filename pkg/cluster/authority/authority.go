@@ -10,6 +10,7 @@ import (
 
 	clientv3 "go.etcd.io/etcd/client/v3"
 
+	"github.com/corebox-os/corebox/pkg/base/lists"
 	"github.com/corebox-os/corebox/pkg/cluster/events"
 	"github.com/corebox-os/corebox/pkg/cluster/keyspace"
 	"github.com/corebox-os/corebox/pkg/cluster/pki"
@@ -108,10 +109,8 @@ func (a Authority) update(ctx context.Context, decide func(*snapshot, *change) e
 		if c.err != nil || len(c.ops) == 0 {
 			return s, c.err
 		}
-		var unchanged []clientv3.Cmp
-		for _, prefix := range []string{layout.Settings, layout.Trust, layout.Nodes, layout.Credentials, layout.Secrets} {
-			unchanged = append(unchanged, keyspace.Map[[]byte](prefix).NoneAfter(s.revision))
-		}
+		records := []keyspace.Map[[]byte]{layout.Settings, layout.Trust, layout.Nodes, layout.Credentials, layout.Secrets}
+		unchanged := lists.Map(records, func(m keyspace.Map[[]byte]) clientv3.Cmp { return m.NoneAfter(s.revision) })
 		if c.guards != nil {
 			unchanged = c.guards
 		}

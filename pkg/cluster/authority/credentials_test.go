@@ -9,6 +9,7 @@ import (
 
 	"github.com/corebox-os/corebox/pkg/cluster/pki"
 	"github.com/corebox-os/corebox/pkg/cluster/registry"
+	"github.com/corebox-os/corebox/pkg/cluster/secret"
 	"github.com/corebox-os/corebox/pkg/model/layout"
 )
 
@@ -56,7 +57,7 @@ func TestWhatIsIssued(t *testing.T) {
 		},
 		"an unknown token is not revoked": func(f *fixture) { f.fails(f.RevokeToken(f.ctx, f.first.id()), "no token has") },
 		"a secret needs a valid name": func(f *fixture) {
-			f.check(CheckSecretName("a/b") != nil && f.DeleteSecret(f.ctx, "none") != nil, "an invalid or unknown name is accepted")
+			f.check(secret.CheckName("a/b") != nil && secret.Delete(f.ctx, f.Store, "none") != nil, "an invalid or unknown name is accepted")
 		},
 	})
 }

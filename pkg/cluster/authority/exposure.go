@@ -10,6 +10,7 @@ import (
 
 	clientv3 "go.etcd.io/etcd/client/v3"
 
+	"github.com/corebox-os/corebox/pkg/base/lists"
 	"github.com/corebox-os/corebox/pkg/cluster/keyspace"
 	"github.com/corebox-os/corebox/pkg/cluster/pki"
 	"github.com/corebox-os/corebox/pkg/cluster/registry"
@@ -39,20 +40,13 @@ func (a Authority) replaceExposedCA(s *snapshot, c *change, node string) error {
 // judgeExposure takes the values below layout.Exposed by node.
 func judgeExposure(t registry.Trust, exposed map[string]fingerprint, credentials []Credential, now time.Time) (e Exposure) {
 	trusted := trust.Trusted(t)
-	for _, node := range slices.Sorted(maps.Keys(exposed)) {
-		if slices.Contains(trusted, string(exposed[node])) {
-			e.Nodes = append(e.Nodes, node)
-		}
-	}
+	e.Nodes = lists.Filter(slices.Sorted(maps.Keys(exposed)), func(node string) bool { return slices.Contains(trusted, string(exposed[node])) })
 	if len(e.Nodes) == 0 {
 		// Only a replica is revoked for ever.
 		hasLostReplica := slices.ContainsFunc(slices.Collect(maps.Values(t.Revoked)), time.Time.IsZero)
 		return Exposure{IsUnrecorded: hasLostReplica && len(t.Retired) == 0}
 	}
-	var earlier []string
-	for _, ca := range pki.Certificates(t.CAs)[1:] {
-		earlier = append(earlier, pki.Fingerprint(ca))
-	}
+	earlier := lists.Map(pki.Certificates(t.CAs)[1:], pki.Fingerprint)
 	for _, c := range credentials {
 		_, isRevoked := t.Revoked[c.ID]
 		works := !isRevoked && now.Before(c.Expires)

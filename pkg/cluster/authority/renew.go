@@ -6,9 +6,9 @@ import (
 	"crypto/ecdsa"
 	"errors"
 	"fmt"
-	"slices"
 	"time"
 
+	"github.com/corebox-os/corebox/pkg/base/lists"
 	"github.com/corebox-os/corebox/pkg/cluster/local"
 	"github.com/corebox-os/corebox/pkg/cluster/pki"
 )
@@ -48,11 +48,10 @@ func (a Authority) Renew(ctx context.Context, certificate string) (b local.Bundl
 		if err != nil {
 			return err
 		}
-		i := slices.IndexFunc(all, func(c Credential) bool { return c.ID == id })
-		if i < 0 || s.revokes(id) { // a restore brings the record back
+		record = lists.First(all, func(c Credential) bool { return c.ID == id })
+		if record.ID == "" || s.revokes(id) { // a restore brings the record back
 			return fmt.Errorf("the credentials of %.64q were revoked, or are not this cluster's", old.Subject.CommonName)
 		}
-		record = all[i]
 		record.CA = pki.Fingerprint(s.ca.Cert)
 		record.Renewal = cmp.Or(record.Renewal, min(old.NotAfter.Sub(old.NotBefore)-pki.MaxSkew, MaxCredentialTTL))
 		if expires := now.Add(record.Renewal).UTC().Truncate(time.Second); expires.After(record.Expires) {

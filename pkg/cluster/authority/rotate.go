@@ -7,9 +7,11 @@ import (
 	"strings"
 	"time"
 
+	"go.etcd.io/etcd/api/v3/etcdserverpb"
 	clientv3 "go.etcd.io/etcd/client/v3"
 
 	"github.com/corebox-os/corebox/pkg/base/clock"
+	"github.com/corebox-os/corebox/pkg/base/lists"
 	"github.com/corebox-os/corebox/pkg/cluster/pki"
 	"github.com/corebox-os/corebox/pkg/cluster/registry"
 	"github.com/corebox-os/corebox/pkg/cluster/trust"
@@ -117,12 +119,7 @@ type progress struct {
 }
 
 func rekeyProgress(entries []registry.Entry, members *clientv3.MemberListResponse, serial int64) (p progress) {
-	votes, voters := 0, 0
-	for _, m := range members.Members {
-		if !m.IsLearner {
-			voters++
-		}
-	}
+	votes, voters := 0, lists.Count(members.Members, func(m *etcdserverpb.Member) bool { return !m.IsLearner })
 	for _, e := range entries {
 		m := MemberOf(members.Members, e.Name, e.Address)
 		switch {

@@ -4,12 +4,12 @@ import (
 	"context"
 	"crypto/sha256"
 	"fmt"
-	"maps"
-	"slices"
+	"net/netip"
 	"time"
 
 	clientv3 "go.etcd.io/etcd/client/v3"
 
+	"github.com/corebox-os/corebox/pkg/base/lists"
 	"github.com/corebox-os/corebox/pkg/cluster/registry"
 	"github.com/corebox-os/corebox/pkg/model/layout"
 	"github.com/corebox-os/corebox/pkg/model/token"
@@ -47,10 +47,7 @@ const maxPruned = 64
 // It returns when the firewall of a lone node admits them.
 func (a Authority) NewLabeledToken(ctx context.Context, ttl time.Duration, uses int, watchOnly bool, labels registry.Labels) (t token.Token, err error) {
 	s, err := a.update(ctx, func(s *snapshot, c *change) error {
-		var peers []string
-		for _, name := range slices.Sorted(maps.Keys(s.settings.Replicas)) {
-			peers = append(peers, s.settings.Replicas[name].String())
-		}
+		peers := lists.Map(lists.InKeyOrder(s.settings.Replicas), netip.Addr.String)
 		t, err = token.Founding(peers, uses, a.Now().Add(ttl))
 		if err != nil {
 			return err

@@ -8,15 +8,14 @@ import (
 	"net/url"
 	"slices"
 
+	"github.com/corebox-os/corebox/pkg/base/lists"
 	"github.com/corebox-os/corebox/pkg/base/openssh"
 )
 
 // useEndpoints is for credentials without addresses. They dial each node itself,
 // and fall back to the relays at the store's endpoints.
 func (c *Connection) useEndpoints(ctx context.Context) error {
-	for _, host := range c.context.Entries() {
-		c.addresses = append(c.addresses, address{Target: openssh.Target{Host: host}})
-	}
+	c.addresses = lists.Map(c.context.Entries(), func(host string) address { return address{Target: openssh.Target{Host: host}} })
 	if !slices.ContainsFunc(c.Access.Endpoints, hasProxy) {
 		c.Access.DialContext = c.dialEither
 	}

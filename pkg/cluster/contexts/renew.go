@@ -85,8 +85,7 @@ func (c Context) howToReplace(cert *x509.Certificate) string {
 	for _, address := range c.Addresses {
 		operands += " " + quote.Needed(address)
 	}
-	addresses, _ := parseAddresses(c.Addresses) // Connect has read them
-	if hasSSH(addresses) && !pki.HasRole(cert, layout.Deployer) {
+	if c.HasSSH() && !pki.HasRole(cert, layout.Deployer) {
 		advice = fmt.Sprintf("if you have sudo on a replica, run 'nodectl context add --replace --user %s %s %s'; otherwise %s", cert.Subject.CommonName, rights, operands, advice)
 	}
 	return fmt.Sprintf("%s; store them with: nodectl context add --replace --credentials DIR %s", advice, operands)

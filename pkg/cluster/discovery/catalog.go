@@ -26,18 +26,7 @@ func List(ctx context.Context, store *clientv3.Client, name string) ([]service.I
 // Watch calls changed with what List would return: at the start, after each change and after
 // each reconnection. It returns when ctx ends.
 func Watch(ctx context.Context, store *clientv3.Client, name string, changed func([]service.Instance)) {
-	var services zone.Services
-	mirror.Follow(ctx, store, keyspace.Prefix(service.KeyPrefix(name)), mirror.Follower{
-		Load: func() (func(*mvccpb.KeyValue), func()) {
-			services = zone.Services{}
-			return func(kv *mvccpb.KeyValue) { _ = applyService(services, kv) }, func() { changed(services.All()) }
-		},
-		Change: func(events []*mvccpb.Event) {
-			for _, event := range events {
-				_ = applyService(services, event.Kv)
-			}
-			changed(services.All())
-		},
-		Failed: func(error) {},
-	})
+	put := func(services zone.Services, kv *mvccpb.KeyValue) { _ = applyService(services, kv) }
+	publish := func(services zone.Services) { changed(services.All()) }
+	mirror.FollowMap(ctx, store, keyspace.Prefix(service.KeyPrefix(name)), put, publish, func(error) {})
 }

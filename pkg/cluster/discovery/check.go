@@ -187,12 +187,9 @@ func (r *renderings) all() map[string]rendering {
 	return maps.Clone(r.byPath)
 }
 
-func (r *renderings) states() (states []TemplateState) {
+func (r *renderings) states() []TemplateState {
 	all := r.all()
-	for _, path := range slices.Sorted(maps.Keys(all)) {
-		states = append(states, TemplateState{templateName(path), all[path].err == nil})
-	}
-	return states
+	return lists.Map(slices.Sorted(maps.Keys(all)), func(path string) TemplateState { return TemplateState{templateName(path), all[path].err == nil} })
 }
 
 func templateName(path string) string { return strings.TrimSuffix(filepath.Base(path), ".conf") }

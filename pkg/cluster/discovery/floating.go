@@ -24,34 +24,20 @@ func ReadFloating(ctx context.Context, store clientv3.KV) (map[netip.Addr]string
 // FollowFloating calls changed whenever ReadFloating would return something else, until ctx ends. The new holder of a lock learns
 // of it by the same event, so the call comes no later than its address.
 func FollowFloating(ctx context.Context, store *clientv3.Client, changed func(map[netip.Addr]string)) {
-	var entries map[string]lockqueue.Entry
+	put := func(entries map[string]lockqueue.Entry, kv *mvccpb.KeyValue) {
+		if kv.Version == 0 {
+			delete(entries, string(kv.Key))
+		} else {
+			entries[string(kv.Key)] = lockqueue.EntryOf(kv)
+		}
+	}
 	var last map[netip.Addr]string
-	publish := func() {
+	publish := func(entries map[string]lockqueue.Entry) {
 		now := lockqueue.Sorted(slices.Collect(maps.Values(entries))).Floating()
 		if !maps.Equal(now, last) {
 			last = now
 			changed(now)
 		}
 	}
-	mirror.Follow(ctx, store, keyspace.Prefix(layout.Locks), mirror.Follower{
-		Load: func() (func(*mvccpb.KeyValue), func()) {
-			fresh := map[string]lockqueue.Entry{}
-			commit := func() {
-				entries = fresh
-				publish()
-			}
-			return func(kv *mvccpb.KeyValue) { fresh[string(kv.Key)] = lockqueue.EntryOf(kv) }, commit
-		},
-		Change: func(events []*mvccpb.Event) {
-			for _, event := range events {
-				if event.Type == mvccpb.DELETE {
-					delete(entries, string(event.Kv.Key))
-				} else {
-					entries[string(event.Kv.Key)] = lockqueue.EntryOf(event.Kv)
-				}
-			}
-			publish()
-		},
-		Failed: func(error) {}, // noded's session reports it
-	})
+	mirror.FollowMap(ctx, store, keyspace.Prefix(layout.Locks), put, publish, func(error) {}) // noded's session reports a failure
 }

@@ -13,6 +13,7 @@ import (
 	"strings"
 
 	"github.com/corebox-os/corebox/pkg/base/drainer"
+	"github.com/corebox-os/corebox/pkg/base/lists"
 	"github.com/corebox-os/corebox/pkg/box/rehearsal"
 	"github.com/corebox-os/corebox/pkg/cluster/discovery/internal/dirwatch"
 	"github.com/corebox-os/corebox/pkg/cluster/discovery/internal/fence"
@@ -79,13 +80,10 @@ func readLock(path string) (lockfile.Lock, error) {
 
 // lockOfUnit takes a service's UNIT, which may lack the suffix.
 func lockOfUnit(locks []standby.State, unit string) (standby.State, bool) {
-	for _, s := range locks {
+	return lists.Find(locks, func(s standby.State) bool {
 		guarded := s.Lock.Guarded()
-		if slices.Contains(guarded, unit) || slices.Contains(guarded, unit+".service") {
-			return s, true
-		}
-	}
-	return standby.State{}, false
+		return slices.Contains(guarded, unit) || slices.Contains(guarded, unit+".service")
+	})
 }
 
 // withoutStandbys leaves out the services of units that run on another node: they are not failing.
@@ -102,12 +100,7 @@ func (d *daemon) lockOfService(definition service.Definition) string {
 	if s, locked := lockOfUnit(d.locks.States(), definition.Unit); locked {
 		return s.Lock.Name
 	}
-	for _, c := range d.engine.List() {
-		if c.ID == definition.Container.ID {
-			return c.Labels[lockfile.Label]
-		}
-	}
-	return ""
+	return d.labelsOf(definition.Container.ID)[lockfile.Label]
 }
 
 func (d *daemon) checkLocks(ctx context.Context) (results []drainer.Result) {

@@ -7,6 +7,8 @@ import (
 	"time"
 
 	clientv3 "go.etcd.io/etcd/client/v3"
+
+	"github.com/corebox-os/corebox/pkg/base/lists"
 )
 
 // A VolumeKey is a key that a node has generated for an encrypted data volume. The cluster keeps it so that it is in
@@ -30,12 +32,6 @@ func VolumeKeys(ctx context.Context, store clientv3.KV) ([]VolumeKey, error) {
 	if err := volumeKeys.CheckAccess(ctx, store); err != nil {
 		return nil, err
 	}
-	entries, _, err := volumeKeys.Fetch(ctx, store)
-	var all []VolumeKey
-	for _, e := range entries {
-		if !e.IsDamaged {
-			all = append(all, e.Value)
-		}
-	}
-	return all, err
+	all, err := volumeKeys.FetchValues(ctx, store)
+	return lists.InKeyOrder(all), err
 }

@@ -9,6 +9,7 @@ import (
 
 	clientv3 "go.etcd.io/etcd/client/v3"
 
+	"github.com/corebox-os/corebox/pkg/base/lists"
 	"github.com/corebox-os/corebox/pkg/cluster/keyspace"
 )
 
@@ -97,9 +98,7 @@ func (c *command) remember(all []Event) {
 	defer c.mu.Unlock()
 	c.last = all
 	for _, e := range all {
-		if !slices.Contains(c.targets, e.Target) {
-			c.targets = append(c.targets, e.Target)
-		}
+		c.targets = lists.AppendNew(c.targets, e.Target)
 	}
 }
 

@@ -14,6 +14,7 @@ import (
 	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
 	"google.golang.org/grpc"
 
+	"github.com/corebox-os/corebox/pkg/base/lists"
 	"github.com/corebox-os/corebox/pkg/cluster/keyspace"
 	"github.com/corebox-os/corebox/pkg/cluster/pki"
 	"github.com/corebox-os/corebox/pkg/model/layout"
@@ -27,13 +28,8 @@ func AuthorOf(leaf *x509.Certificate) Event {
 	if leaf == nil {
 		return Event{Author: "unknown"}
 	}
-	e := Event{Author: leaf.Subject.CommonName}
-	for _, role := range []Role{Operator, Deployer, Upgrader, Node, Engine} {
-		if e.Role == "" && pki.HasRole(leaf, layout.Role(role)) {
-			e.Role = role
-		}
-	}
-	return e
+	isHeld := func(role Role) bool { return pki.HasRole(leaf, layout.Role(role)) }
+	return Event{Author: leaf.Subject.CommonName, Role: lists.First([]Role{Operator, Deployer, Upgrader, Node, Engine}, isHeld)}
 }
 
 // Interceptor adds the event to each request that changes the cluster, so the store has both or neither. It makes no further

@@ -12,6 +12,7 @@ import (
 
 	"github.com/corebox-os/corebox/pkg/base/clock"
 	"github.com/corebox-os/corebox/pkg/base/jsonfile"
+	"github.com/corebox-os/corebox/pkg/base/lists"
 	"github.com/corebox-os/corebox/pkg/model/layout"
 )
 
@@ -138,10 +139,8 @@ func (k Keeper) trim(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	var deletions []clientv3.Op
-	for _, key := range surplus(reply.Kvs, min(len(reply.Kvs)-Limit+batch/2, batch)) {
-		deletions = append(deletions, clientv3.OpDelete(key))
-	}
+	keys := surplus(reply.Kvs, min(len(reply.Kvs)-Limit+batch/2, batch))
+	deletions := lists.Map(keys, func(key string) clientv3.Op { return clientv3.OpDelete(key) })
 	if _, err := k.Store.Txn(ctx).Then(deletions...).Commit(); err != nil {
 		return fmt.Errorf("cannot delete old events: %w", err)
 	}

@@ -33,6 +33,3 @@ func ParseConfig(text string) (Config, error) {
 
 // ParseSubnet reads CIDR notation.
 func ParseSubnet(text string) (netip.Prefix, error) { return nodedconf.ParseSubnet(text) }
-
-// Manages reports whether a variable of kvd.env is the cluster's to set.
-func Manages(name string) bool { return nodedconf.Manages(name) }

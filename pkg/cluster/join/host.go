@@ -7,6 +7,7 @@ package join
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -136,9 +137,5 @@ func (h Host) defaultName() string {
 		}
 		return '-'
 	}, first)
-	name = strings.Trim(name[:min(len(name), 63)], "-")
-	if name == "" {
-		return "node"
-	}
-	return name
+	return cmp.Or(strings.Trim(name[:min(len(name), 63)], "-"), "node")
 }

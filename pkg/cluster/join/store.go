@@ -14,10 +14,12 @@ import (
 	clientv3 "go.etcd.io/etcd/client/v3"
 
 	"github.com/corebox-os/corebox/pkg/base/atomicfile"
+	"github.com/corebox-os/corebox/pkg/base/lists"
 	"github.com/corebox-os/corebox/pkg/cluster/keyspace"
 	"github.com/corebox-os/corebox/pkg/cluster/local"
 	"github.com/corebox-os/corebox/pkg/cluster/pki"
 	"github.com/corebox-os/corebox/pkg/model/layout"
+	"github.com/corebox-os/corebox/pkg/node/nodedconf"
 )
 
 const (
@@ -31,10 +33,7 @@ const (
 
 // storeEnv returns kvd's settings, as NAME=VALUE. The last one matters only to an empty replica.
 func (h Host) storeEnv(s local.State) []string {
-	var members []string
-	for _, name := range slices.Sorted(maps.Keys(s.Replicas)) {
-		members = append(members, name+"="+local.URL(s.Replicas[name], layout.PeerPort))
-	}
+	members := lists.Map(slices.Sorted(maps.Keys(s.Replicas)), func(name string) string { return name + "=" + local.URL(s.Replicas[name], layout.PeerPort) })
 	pair, cas := h.Root.Path(local.ReplicaFile), h.Root.Path(local.CAFile)
 	return []string{
 		"KVD_NAME=" + s.Node.Name,
@@ -175,7 +174,7 @@ func (h Host) Conflict() error {
 	for line := range strings.Lines(h.read(ownEnvFile)) {
 		name, _, _ := strings.Cut(line, "=")
 		name = strings.TrimSpace(name)
-		if Manages(name) {
+		if nodedconf.Manages(name) {
 			return fmt.Errorf("%s sets %s, which the cluster manages: remove that line", ownEnvFile, name)
 		}
 	}

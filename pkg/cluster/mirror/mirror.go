@@ -168,6 +168,25 @@ func Follow(ctx context.Context, client *clientv3.Client, r keyspace.Range, f Fo
 	}
 }
 
+// FollowMap is Follow for a copy that is a map. put gets each key that is read or changed, and a deleted one with version 0.
+// changed gets the copy after each complete read and each change, and must not keep it.
+func FollowMap[M ~map[string]V, V any](ctx context.Context, client *clientv3.Client, r keyspace.Range, put func(M, *mvccpb.KeyValue), changed func(M), failed func(error)) {
+	var all M
+	Follow(ctx, client, r, Follower{
+		Load: func() (func(*mvccpb.KeyValue), func()) {
+			all = M{} // no change follows a read that has failed
+			return func(kv *mvccpb.KeyValue) { put(all, kv) }, func() { changed(all) }
+		},
+		Change: func(events []*mvccpb.Event) {
+			for _, event := range events {
+				put(all, event.Kv)
+			}
+			changed(all)
+		},
+		Failed: failed,
+	})
+}
+
 // position makes the copy one that the store has at mark.revision. It reads the range only if it must.
 func (f Follower) position(ctx context.Context, client *clientv3.Client, r keyspace.Range, mark *bookmark) error {
 	resumed, err := mark.resume(ctx, client, r)

@@ -75,14 +75,12 @@ func (s *Server) prepare(link *Link) {
 }
 
 func (s *Server) repeat(ctx context.Context, step func() error) error {
-	for {
-		if !clock.Sleep(ctx, s.interval) {
-			return nil
-		}
+	for clock.Sleep(ctx, s.interval) {
 		if err := step(); err != nil {
 			return err
 		}
 	}
+	return nil
 }
 
 func (s *Server) keepLink() error {

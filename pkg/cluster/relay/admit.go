@@ -1,12 +1,14 @@
 package relay
 
 import (
+	"cmp"
 	"context"
 	"crypto/x509"
 	"fmt"
 	"net/netip"
 	"slices"
 
+	"github.com/corebox-os/corebox/pkg/base/lists"
 	"github.com/corebox-os/corebox/pkg/cluster/local"
 	"github.com/corebox-os/corebox/pkg/cluster/pki"
 	"github.com/corebox-os/corebox/pkg/model/layout"
@@ -14,12 +16,8 @@ import (
 
 // Role returns the role for which to verify a certificate. Only those of users may use a relay.
 func Role(user *x509.Certificate) layout.Role {
-	for _, role := range []layout.Role{layout.Operator, layout.Deployer, layout.Application} {
-		if pki.HasRole(user, role) {
-			return role
-		}
-	}
-	return layout.Reader
+	isHeld := func(role layout.Role) bool { return pki.HasRole(user, role) }
+	return cmp.Or(lists.First([]layout.Role{layout.Operator, layout.Deployer, layout.Application}, isHeld), layout.Reader)
 }
 
 // admit allows only the ports at which the cluster itself serves a role.

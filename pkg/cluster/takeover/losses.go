@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/corebox-os/corebox/pkg/base/lists"
 	"github.com/corebox-os/corebox/pkg/disk/layout"
 	"github.com/corebox-os/corebox/pkg/node/config"
 	"github.com/corebox-os/corebox/pkg/node/config/document"
@@ -51,10 +52,10 @@ func (o *order) takeMirror(all []disk, n needs) {
 		return
 	}
 	obstacle := "its boot disk was in no array"
-	if partners := matching(all, o.Disk.protects); len(partners) > 0 {
+	if partners := lists.Filter(all, o.Disk.protects); len(partners) > 0 {
 		obstacle = fmt.Sprintf("with --wipe %s it would get a mirror", partners[0].Path)
 	}
-	for _, other := range matching(o.Wiped, o.Disk.protects) {
+	for _, other := range lists.Filter(o.Wiped, o.Disk.protects) {
 		obstacle = o.whyNoMirror(other, n)
 		if obstacle == "" {
 			o.Mirror = other.Path
@@ -92,7 +93,7 @@ func mirrorConfig(other string) []byte {
 // before the write can show that, because the live system starts without the firmware.
 func (o *order) checkBootPath(f facts) {
 	canBoot := func(d disk) bool { return (f.UEFI && d.HasESP) || (!f.UEFI && d.HasBootCode) }
-	rivals := matching(o.spared(f.Disks), func(d disk) bool {
+	rivals := lists.Filter(o.spared(f.Disks), func(d disk) bool {
 		hasBootFiles := slices.ContainsFunc(f.Mounts, func(m mounted) bool { return isWithin(m.Path, "/boot", "/efi") && d.holds(m.Device) })
 		return canBoot(d) && (d.HasRoot || hasBootFiles || !canBoot(o.Disk)) && !d.sharesVolume(o.Disk)
 	})

@@ -5,6 +5,8 @@ import (
 	"path"
 	"slices"
 	"strings"
+
+	"github.com/corebox-os/corebox/pkg/base/lists"
 )
 
 // This file decides which file systems of the old server the node mounts. It does no I/O.
@@ -77,8 +79,8 @@ func (o *order) takeMounts(f facts, n needs) {
 
 // whyNoMount returns "" if a line of fstab is all that the node needs for a file system.
 func (o order) whyNoMount(m mounted, all []disk, n needs) string {
-	holders := matching(all, func(d disk) bool { return d.holds(m.Device) })
-	namesakes := matching(o.spared(all), func(d disk) bool { return slices.Contains(d.UUIDs, m.UUID) })
+	holders := lists.Filter(all, func(d disk) bool { return d.holds(m.Device) })
+	namesakes := lists.Filter(o.spared(all), func(d disk) bool { return slices.Contains(d.UUIDs, m.UUID) })
 	switch {
 	case isShare(m.Type), len(holders) > 0 && holders[0].IsRemote:
 		return "it is on another host; add it to the node's /etc/fstab"

@@ -125,7 +125,7 @@ type order struct {
 func (o order) erased() []disk { return append([]disk{o.Disk}, o.Wiped...) }
 
 func (o order) spared(all []disk) []disk {
-	return matching(all, func(d disk) bool {
+	return lists.Filter(all, func(d disk) bool {
 		return !slices.ContainsFunc(o.erased(), func(erased disk) bool { return erased.Path == d.Path })
 	})
 }
@@ -250,10 +250,10 @@ const useRescue = "start the hoster's rescue system and repeat this command, or 
 // chooseDisk never guesses: it takes the named disk, or the only one that could be meant.
 // The disk of the running system is not preferred, because it may be the temporary one of a rescue system.
 func chooseDisk(all []disk, named string, replace bool) (disk, error) {
-	if ours := matching(all, func(d disk) bool { return d.HasCorebox }); len(ours) > 0 && !replace {
+	if ours := lists.Filter(all, func(d disk) bool { return d.HasCorebox }); len(ours) > 0 && !replace {
 		return disk{}, fmt.Errorf("%s holds a corebox node; boot from it or, to give up that node and its data, pass --replace", ours[0].Path)
 	}
-	found := matching(all, func(d disk) bool { return d.HasRoot || (!d.Removable && d.Size >= layout.MinDisk) })
+	found := lists.Filter(all, func(d disk) bool { return d.HasRoot || (!d.Removable && d.Size >= layout.MinDisk) })
 	if named != "" {
 		found = withName(all, named)
 	}
@@ -269,7 +269,7 @@ func chooseDisk(all []disk, named string, replace bool) (disk, error) {
 
 // findAgain ignores the path, which another kernel may give to another disk.
 func findAgain(all []disk, agreed disk) (disk, error) {
-	found := matching(all, func(d disk) bool { return d.Size == agreed.Size && d.Serial == agreed.Serial && d.IDs == agreed.IDs })
+	found := lists.Filter(all, func(d disk) bool { return d.Size == agreed.Size && d.Serial == agreed.Serial && d.IDs == agreed.IDs })
 	switch len(found) {
 	case 0:
 		return disk{}, fmt.Errorf("the live system does not see the disk %s, but %s", agreed.describe()[0], list(all))
@@ -280,11 +280,7 @@ func findAgain(all []disk, agreed disk) (disk, error) {
 }
 
 func withName(all []disk, name string) []disk {
-	return matching(all, func(d disk) bool { return slices.Contains(d.Names, name) })
-}
-
-func matching(all []disk, matches func(disk) bool) []disk {
-	return slices.DeleteFunc(slices.Clone(all), func(d disk) bool { return !matches(d) })
+	return lists.Filter(all, func(d disk) bool { return slices.Contains(d.Names, name) })
 }
 
 func list(disks []disk) string {

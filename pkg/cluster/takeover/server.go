@@ -115,23 +115,16 @@ func (s Server) loadLive(in *bufio.Reader) error {
 // kexecCause explains an error of kexec_file_load(2), if it can.
 func kexecCause(err error) string {
 	errno, _ := errors.AsType[unix.Errno](err) // another error has no known cause
-	switch errno {
-	case unix.EPERM:
-		return ", because it is in lockdown, or a security policy forbids that"
-	case unix.EKEYREJECTED, unix.ENOKEY, unix.ENODATA, unix.EBADMSG:
-		return ", because it starts only kernels that its distribution has signed"
-	case unix.ENOMEM:
-		return ", because it has too little free memory, which stopping services may cure"
-	case unix.EADDRNOTAVAIL:
-		return ", because it finds no range of memory that is large enough; from Linux 6.16 on, a reboot with the kernel parameter kho=off may cure that"
-	case unix.ENOSYS:
-		return ", because it was built without kexec_file_load"
-	case unix.ENOEXEC:
-		return ", because it does not know the format of our kernel"
-	case unix.EBUSY:
-		return ", because another load is under way, or it cannot stop its other CPUs"
-	}
-	return ""
+	const unsigned = ", because it starts only kernels that its distribution has signed"
+	return map[unix.Errno]string{
+		unix.EPERM:        ", because it is in lockdown, or a security policy forbids that",
+		unix.EKEYREJECTED: unsigned, unix.ENOKEY: unsigned, unix.ENODATA: unsigned, unix.EBADMSG: unsigned,
+		unix.ENOMEM:        ", because it has too little free memory, which stopping services may cure",
+		unix.EADDRNOTAVAIL: ", because it finds no range of memory that is large enough; from Linux 6.16 on, a reboot with the kernel parameter kho=off may cure that",
+		unix.ENOSYS:        ", because it was built without kexec_file_load",
+		unix.ENOEXEC:       ", because it does not know the format of our kernel",
+		unix.EBUSY:         ", because another load is under way, or it cannot stop its other CPUs",
+	}[errno]
 }
 
 // receive opens the file anew, because the kernel loads none that is open for writing.

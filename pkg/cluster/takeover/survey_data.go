@@ -107,9 +107,7 @@ func (s Server) swap() (names []string) {
 func (s Server) glob(patterns ...string) (names []string) {
 	for _, pattern := range patterns {
 		found, _ := filepath.Glob(s.path(pattern)) // an invalid one matches nothing
-		for _, name := range found {
-			names = append(names, s.resolve(name))
-		}
+		names = append(names, lists.Map(found, s.resolve)...)
 	}
 	return names
 }

@@ -21,6 +21,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/corebox-os/corebox/pkg/base/lists"
 	"github.com/corebox-os/corebox/pkg/node/slotdir"
 )
 
@@ -213,10 +214,9 @@ func (i *Installation) load(ctx context.Context, old Login) (o order, err error)
 func (i *Installation) ask(old Login, f facts, o order, slot slotdir.Slot) error {
 	i.Say("")
 	i.show("host", fmt.Sprintf("%s, which is %s and runs %s", i.Host, old.Hostname, old.system))
-	var erased []string
+	erased := lists.Map(o.erased(), func(d disk) string { return d.Path })
 	for _, d := range o.erased() {
 		i.show("erases", d.describe()...)
-		erased = append(erased, d.Path)
 	}
 	lost, left := o.describeWorkloads(f.Workloads, f.Disks)
 	i.show("erases", lost...)

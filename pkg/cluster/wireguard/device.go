@@ -186,15 +186,12 @@ func (d *device) setPeers(c tunnel.Config) (map[string]tunnel.Counter, error) {
 }
 
 func peerConfig(key wgtypes.Key, p tunnel.Peer, allowed []netip.Addr) wgtypes.PeerConfig {
-	config := wgtypes.PeerConfig{
+	return wgtypes.PeerConfig{
 		PublicKey:                   key,
 		Endpoint:                    net.UDPAddrFromAddrPort(netip.AddrPortFrom(p.Addresses[0], p.Port)),
 		PersistentKeepaliveInterval: new(keepalive),
+		AllowedIPs:                  lists.Map(allowed, func(address netip.Addr) net.IPNet { return *hostNetwork(address) }),
 	}
-	for _, address := range allowed {
-		config.AllowedIPs = append(config.AllowedIPs, *hostNetwork(address))
-	}
-	return config
 }
 
 func matches(now wgtypes.Peer, wanted wgtypes.PeerConfig) bool {

@@ -1,6 +1,7 @@
 package wireguard
 
 import (
+	"cmp"
 	"context"
 	"net"
 	"net/netip"
@@ -161,10 +162,8 @@ func (p *prober) mtuInside(peer tunnel.Peer, to netip.Addr) int {
 // listenWithMark returns nil after a failure. The next probe tries again.
 func listenWithMark(mark int) *net.UDPConn {
 	config := net.ListenConfig{Control: func(_, _ string, raw syscall.RawConn) (err error) {
-		if failure := raw.Control(func(fd uintptr) { err = unix.SetsockoptInt(int(fd), unix.SOL_SOCKET, unix.SO_MARK, mark) }); failure != nil {
-			return failure
-		}
-		return err
+		failure := raw.Control(func(fd uintptr) { err = unix.SetsockoptInt(int(fd), unix.SOL_SOCKET, unix.SO_MARK, mark) })
+		return cmp.Or(failure, err)
 	}}
 	conn, err := config.ListenPacket(context.Background(), "udp", ":0")
 	if err != nil {

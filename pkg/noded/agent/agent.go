@@ -76,15 +76,19 @@ func Run(ctx context.Context, root local.Root, applets []string, log *logrus.Ent
 
 // ReadConfig reads a file like local.ConfigFile.
 func ReadConfig(path string) (join.Config, error) {
+	return parseFile(path, join.ParseConfig)
+}
+
+func parseFile[T join.Config | nodedconf.Settings](path string, parse func(string) (T, error)) (parsed T, err error) {
 	text, err := os.ReadFile(path)
 	if err != nil {
-		return join.Config{}, err
+		return parsed, err
 	}
-	c, err := join.ParseConfig(string(text))
+	parsed, err = parse(string(text))
 	if err != nil {
-		return c, fmt.Errorf("%s: %w", path, err)
+		return parsed, fmt.Errorf("%s: %w", path, err)
 	}
-	return c, nil
+	return parsed, nil
 }
 
 // CheckConfig validates a file named like nodedconf.File as that, and any other as local.ConfigFile.
@@ -93,14 +97,8 @@ func CheckConfig(path string) error {
 		_, err := ReadConfig(path)
 		return err
 	}
-	text, err := os.ReadFile(path)
-	if err != nil {
-		return err
-	}
-	if _, err := nodedconf.Parse(string(text)); err != nil {
-		return fmt.Errorf("%s: %w", path, err)
-	}
-	return nil
+	_, err := parseFile(path, nodedconf.Parse)
+	return err
 }
 
 // protectConfig hides the token from other users: a config's files have mode 0644 by default.

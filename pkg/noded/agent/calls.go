@@ -28,20 +28,16 @@ const (
 func awaitCalls(ctx context.Context, env *Env) error {
 	for {
 		session, changed := env.session.get()
-		listening, stop := context.WithCancel(ctx)
-		ended := make(chan struct{})
-		go func() {
-			defer close(ended)
+		stop := start(ctx, func(ctx context.Context) {
 			if session == nil {
-				listenForCalls(listening, env)
+				listenForCalls(ctx, env)
 			}
-		}()
+		})
 		select {
 		case <-changed:
 		case <-ctx.Done():
 		}
 		stop()
-		<-ended
 		env.callers.set(nil)
 		if ctx.Err() != nil {
 			return nil

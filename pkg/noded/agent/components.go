@@ -4,6 +4,7 @@ package agent
 
 import (
 	"context"
+	"sync"
 	"time"
 
 	"github.com/corebox-os/corebox/pkg/base/clock"
@@ -92,5 +93,16 @@ func supervise(ctx context.Context, env *Env, c component) {
 		if !clock.Sleep(ctx, delay) {
 			return
 		}
+	}
+}
+
+// start runs a task in the background. stop ends it and waits.
+func start(ctx context.Context, task func(context.Context)) (stop func()) {
+	ctx, cancel := context.WithCancel(ctx)
+	var running sync.WaitGroup
+	running.Go(func() { task(ctx) })
+	return func() {
+		cancel()
+		running.Wait()
 	}
 }

@@ -2,7 +2,6 @@ package agent
 
 import (
 	"context"
-	"net/netip"
 
 	clientv3 "go.etcd.io/etcd/client/v3"
 
@@ -15,10 +14,7 @@ func runDiscovery(ctx context.Context, env *Env) error {
 	node, _ := env.Node()
 	return discovery.Run(ctx, discovery.Config{
 		Root: env.Root, Node: env.Name, Address: env.Address, Store: env.Store, Log: env.Log, Report: env.Report,
-		SecondAddress: func() netip.Addr {
-			second, _ := env.second.get()
-			return second
-		},
+		SecondAddress: env.second.current,
 		Session: func(ctx context.Context) (clientv3.LeaseID, <-chan struct{}, error) {
 			session, err := env.Session(ctx)
 			return session.Lease, session.Done, err
@@ -29,9 +25,8 @@ func runDiscovery(ctx context.Context, env *Env) error {
 			env.observe(func(o *registry.Observations) { o.Drain = drain })
 		},
 		DialReplicas: func() (*clientv3.Client, error) {
-			state, _ := env.state.get()
 			access := env.Access
-			access.Endpoints = state.Endpoints()
+			access.Endpoints = env.state.current().Endpoints()
 			return access.Dial()
 		},
 	})

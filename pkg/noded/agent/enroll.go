@@ -47,8 +47,7 @@ func joinServer(env *Env, store *clientv3.Client) enroll.Server {
 		if err != nil {
 			return nil, err
 		}
-		state, _ := env.state.get()
-		for _, ca := range pki.Certificates(state.Trust.CAs) { // a token has only a fingerprint
+		for _, ca := range pki.Certificates(env.trust().CAs) { // a token has only a fingerprint
 			pair.Certificate = append(pair.Certificate, ca.Raw)
 		}
 		return pair, nil

@@ -92,10 +92,7 @@ func (e *Env) Session(ctx context.Context) (Session, error) {
 }
 
 // Connected reports whether a quorum has renewed the node's lease within its TTL.
-func (e *Env) Connected() bool {
-	s, _ := e.session.get()
-	return s != nil
-}
+func (e *Env) Connected() bool { return e.session.current() != nil }
 
 // Report shows a problem in `nodectl nodes`, until it is called with the same topic and nil.
 func (e *Env) Report(topic string, problem error) { e.report(topic, problem, finding.Problem) }
@@ -161,6 +158,12 @@ func (c *cell[T]) get() (T, <-chan struct{}) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	return c.value, c.changed
+}
+
+// current is get for a caller that waits for no change.
+func (c *cell[T]) current() T {
+	value, _ := c.get()
+	return value
 }
 
 func (c *cell[T]) set(value T) { c.update(func(T) T { return value }) }

@@ -26,8 +26,7 @@ func runEscrow(ctx context.Context, env *Env) error {
 		deposit, err := os.ReadFile(env.Root.Path(handover.DepositFile))
 		isDue := !bytes.Equal(deposit, deposited) || time.Since(depositedAt) > repeat
 		if err == nil && isDue {
-			state, _ := env.state.get()
-			err = escrow.Deposit(ctx, env.Access.TLS(), secretSources(state), deposit)
+			err = escrow.Deposit(ctx, env.Access.TLS(), secretSources(env.state.current()), deposit)
 			if err == nil {
 				deposited, depositedAt = deposit, time.Now()
 			}

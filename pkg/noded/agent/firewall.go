@@ -2,7 +2,6 @@ package agent
 
 import (
 	"context"
-	"sync"
 	"time"
 
 	"github.com/corebox-os/corebox/pkg/base/cadence"
@@ -40,13 +39,9 @@ func serveLoadedRules(ctx context.Context, env *Env, host firewall.Host) error {
 	if err != nil {
 		return err
 	}
-	ctx, cancel := context.WithCancel(ctx)
-	var following sync.WaitGroup
-	defer following.Wait()
-	defer cancel()
 	members := newCell[[]firewall.Member](nil)
 	if needed {
-		following.Go(func() { followMembers(ctx, env, members) })
+		defer start(ctx, func(ctx context.Context) { followMembers(ctx, env, members) })()
 	}
 	for {
 		current, membersChanged := members.get()
@@ -78,7 +73,6 @@ func followMembers(ctx context.Context, env *Env, members *cell[[]firewall.Membe
 		if _, hasSelf := byName[env.Name]; !hasSelf {
 			return // a new replica is empty at first
 		}
-		list := lists.InKeyOrder(byName)
-		members.set(list)
+		members.set(lists.InKeyOrder(byName))
 	})
 }

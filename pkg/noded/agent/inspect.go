@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"net"
 	"os"
-	"sync"
 	"syscall"
 
 	"github.com/corebox-os/corebox/pkg/app/node/follower"
@@ -28,11 +27,7 @@ func runInspect(ctx context.Context, env *Env) error {
 		return err
 	}
 	server := inspectServer(env)
-	var sampler sync.WaitGroup
-	defer sampler.Wait()
-	ctx, cancel := context.WithCancel(ctx)
-	defer cancel()
-	sampler.Go(func() { server.Meter.Run(ctx) })
+	defer start(ctx, server.Meter.Run)()
 	return server.Serve(ctx, listener)
 }
 
@@ -47,10 +42,7 @@ func inspectServer(env *Env) inspect.Server {
 	if node, _ := env.Node(); node.Replica {
 		orderUpgrade = upgraderOf(env).Order
 	}
-	isReplica := func(node string) bool {
-		state, _ := env.state.get()
-		return state.Replicas[node].IsValid()
-	}
+	isReplica := func(node string) bool { return env.state.current().Replicas[node].IsValid() }
 	return inspect.Server{
 		Root: env.Root, Certificate: env.Access.Certificate, Trust: env.trust, Log: env.Log, Node: env.Name, Record: env.outbox.Add,
 		OrderUpgrade: orderUpgrade, IsReplica: isReplica,

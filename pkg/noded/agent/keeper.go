@@ -63,8 +63,7 @@ func (k *keeper) followOnce(ctx context.Context, env *Env) error {
 	if err != nil {
 		return nil //nolint:nilerr // the session reports an unreachable store
 	}
-	own, _ := env.state.get()
-	seen, err := decodeStored(values, own)
+	seen, err := decodeStored(values, env.state.current())
 	switch {
 	case errors.As(err, new(*registry.DamageError)):
 		if !upToDate(ctx, env, revision) {
@@ -142,8 +141,7 @@ func (k *keeper) run(ctx context.Context) {
 func (k *keeper) apply(ctx context.Context, seen *stored) (local.State, error) {
 	s, err := k.Root.State()
 	if err != nil {
-		s, _ = k.env.state.get()
-		return s, err
+		return k.env.state.current(), err
 	}
 	var edit func(*local.State)
 	fresh := seen != nil && seen != k.applied
@@ -180,8 +178,7 @@ func (k *keeper) tend(ctx context.Context, s local.State, seen *stored) bool {
 	if current.now.Before(k.attempts.next) {
 		return false
 	}
-	callers, _ := k.env.callers.get()
-	peers := current.peers(callers, k.attempts.none(), shuffle)
+	peers := current.peers(k.env.callers.current(), k.attempts.none(), shuffle)
 	k.Log.WithField("reason", why).Debug("asking for a grant")
 	err := k.Renew(ctx, s, peers)
 	refusal, _ := errors.AsType[*authority.Refusal](err)

@@ -19,11 +19,8 @@ import (
 // connect gives env its link to the store, which the caller runs and closes.
 func (e *Env) connect() error {
 	e.linked = newCell(uplink.State{})
-	config := uplink.Config{Access: e.Access, Others: e.otherReplicas, Changed: e.linkChanged, Heartbeat: func() time.Duration {
-		state, _ := e.state.get()
-		return state.HeartbeatOrDefault()
-	}}
-	config.Own = e.ownReplica()
+	heartbeat := func() time.Duration { return e.state.current().HeartbeatOrDefault() }
+	config := uplink.Config{Access: e.Access, Own: e.ownReplica(), Others: e.otherReplicas, Changed: e.linkChanged, Heartbeat: heartbeat}
 	link, err := uplink.New(config)
 	if err != nil {
 		return err
@@ -41,8 +38,7 @@ func (e *Env) ownReplica() netip.AddrPort {
 }
 
 func (e *Env) otherReplicas() (others []netip.AddrPort) {
-	state, _ := e.state.get()
-	for name, address := range state.Replicas {
+	for name, address := range e.state.current().Replicas {
 		if name != e.Name {
 			others = append(others, netip.AddrPortFrom(address, layout.ClientPort))
 		}

@@ -2,11 +2,10 @@ package agent
 
 import (
 	"context"
-	"maps"
 	"os"
-	"slices"
 
 	"github.com/corebox-os/corebox/pkg/base/jsonfile"
+	"github.com/corebox-os/corebox/pkg/base/lists"
 	"github.com/corebox-os/corebox/pkg/cluster/local"
 	"github.com/corebox-os/corebox/pkg/model/finding"
 )
@@ -34,11 +33,9 @@ func runOfflineFindings(ctx context.Context, env *Env) error {
 
 // writeFindings lets everybody read them, as every local program can read the node's status in the store.
 func writeFindings(file string, byTopic map[string]finding.Finding) error {
-	var all []finding.Finding
-	for _, topic := range slices.Sorted(maps.Keys(byTopic)) {
-		f := byTopic[topic]
-		f.Cause = shorten(f.Cause)
-		all = append(all, f)
+	all := lists.InKeyOrder(byTopic)
+	for i := range all {
+		all[i].Cause = shorten(all[i].Cause)
 	}
 	return jsonfile.Write(file, all, 0o644)
 }

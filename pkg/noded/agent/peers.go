@@ -17,6 +17,7 @@ import (
 	"time"
 
 	"github.com/corebox-os/corebox/pkg/base/clock"
+	"github.com/corebox-os/corebox/pkg/base/lists"
 	"github.com/corebox-os/corebox/pkg/cluster/pki"
 	"github.com/corebox-os/corebox/pkg/cluster/registry"
 	"github.com/corebox-os/corebox/pkg/model/layout"
@@ -58,18 +59,13 @@ func runPeers(ctx context.Context, env *Env) error {
 // share returns the live nodes that one replica probes. Each has exactly one live replica other
 // than itself, by rendezvous hashing, so few move when a replica comes or goes.
 func share(entries []registry.Entry, replica string) (nodes []registry.Node) {
-	var probers []string
-	for _, e := range entries {
-		if e.Replica && e.Status != nil {
-			probers = append(probers, e.Name)
-		}
-	}
+	probers := lists.Filter(entries, func(e registry.Entry) bool { return e.Replica && e.Status != nil })
 	for _, e := range entries {
 		chosen, highest := "", uint64(0)
 		for _, prober := range probers {
-			sum := sha256.Sum256([]byte(prober + "/" + e.Name))
-			if weight := binary.BigEndian.Uint64(sum[:]); prober != e.Name && weight >= highest {
-				chosen, highest = prober, weight
+			sum := sha256.Sum256([]byte(prober.Name + "/" + e.Name))
+			if weight := binary.BigEndian.Uint64(sum[:]); prober.Name != e.Name && weight >= highest {
+				chosen, highest = prober.Name, weight
 			}
 		}
 		if chosen == replica && e.Status != nil {

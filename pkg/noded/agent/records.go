@@ -15,7 +15,6 @@ import (
 // followRecords passes on the values below a prefix after each change, by the rest of their keys. It leaves out the values that
 // cannot be decoded, and passes on nothing while the store is unreachable.
 func followRecords[T any](ctx context.Context, env *Env, prefix string, changed func(map[string]T)) {
-	var byName map[string]T
 	put := func(into map[string]T, kv *mvccpb.KeyValue) {
 		name := strings.TrimPrefix(string(kv.Key), prefix)
 		var value T
@@ -25,21 +24,6 @@ func followRecords[T any](ctx context.Context, env *Env, prefix string, changed 
 		}
 		into[name] = value
 	}
-	mirror.Follow(ctx, env.Store, keyspace.Prefix(prefix), mirror.Follower{
-		Load: func() (func(*mvccpb.KeyValue), func()) {
-			fresh := map[string]T{}
-			commit := func() {
-				byName = fresh
-				changed(maps.Clone(byName))
-			}
-			return func(kv *mvccpb.KeyValue) { put(fresh, kv) }, commit
-		},
-		Change: func(events []*mvccpb.Event) {
-			for _, event := range events {
-				put(byName, event.Kv)
-			}
-			changed(maps.Clone(byName))
-		},
-		Failed: func(err error) { env.Log.WithError(err).WithField("prefix", prefix).Debug("cannot follow the store") }, // the session reports it
-	})
+	failed := func(err error) { env.Log.WithError(err).WithField("prefix", prefix).Debug("cannot follow the store") } // the session reports it
+	mirror.FollowMap(ctx, env.Store, keyspace.Prefix(prefix), put, func(byName map[string]T) { changed(maps.Clone(byName)) }, failed)
 }

@@ -34,12 +34,8 @@ const (
 // runRehearsal marks the node if its cluster is a rehearsal, and keeps a marked node confined. It never removes the mark,
 // because the applications would then act beside their originals.
 func runRehearsal(ctx context.Context, env *Env) error {
-	ctx, cancel := context.WithCancel(ctx)
-	var following sync.WaitGroup
-	defer following.Wait()
-	defer cancel()
 	stored := newCell(unread)
-	following.Go(func() {
+	stop := start(ctx, func(ctx context.Context) {
 		followRecords(ctx, env, layout.Recovery, func(byRest map[string]savedcluster.Recovery) {
 			if byRest[""].IsRehearsal {
 				stored.set(rehearsing)
@@ -48,6 +44,7 @@ func runRehearsal(ctx context.Context, env *Env) error {
 			}
 		})
 	})
+	defer stop()
 	for {
 		now, changed := stored.get()
 		if now == rehearsing || rehearsal.IsOn(string(env.Root)) {

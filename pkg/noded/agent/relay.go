@@ -16,8 +16,7 @@ import (
 // relayServer needs no quorum.
 func relayServer(env *Env) relay.Server {
 	status := func() relay.Status {
-		state, _ := env.state.get()
-		return relay.Status{Endpoints: state.Endpoints(), Connected: env.Connected()}
+		return relay.Status{Endpoints: env.state.current().Endpoints(), Connected: env.Connected()}
 	}
 	return relay.Server{Status: status, IsMember: (&memberAddresses{store: env.Store}).contains}
 }

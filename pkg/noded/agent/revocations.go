@@ -7,7 +7,6 @@ import (
 	"os"
 	"slices"
 	"strings"
-	"sync"
 	"time"
 
 	"github.com/corebox-os/corebox/pkg/login/sshconfig/revocation"
@@ -23,14 +22,11 @@ const (
 
 // runRevocations makes sshd refuse the keys that the cluster has revoked.
 func runRevocations(ctx context.Context, env *Env) error {
-	ctx, cancel := context.WithCancel(ctx)
-	var following sync.WaitGroup
-	defer following.Wait()
-	defer cancel()
 	stored := newCell[[]revocation.Record](nil)
-	following.Go(func() {
+	stop := start(ctx, func(ctx context.Context) {
 		followRecords(ctx, env, layout.RevokedKeys, func(byDigest map[string]revocation.Record) { stored.set(slices.Collect(maps.Values(byDigest))) })
 	})
+	defer stop()
 	for {
 		records, changed := stored.get()
 		err := revoke(ctx, env, records)

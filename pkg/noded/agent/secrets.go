@@ -2,7 +2,6 @@ package agent
 
 import (
 	"context"
-	"math/rand/v2"
 	"net/http"
 	"slices"
 
@@ -17,10 +16,7 @@ import (
 
 // runSecrets keeps the secrets of this node in memory.
 func runSecrets(ctx context.Context, env *Env) error {
-	replicas := secret.Client{TLS: env.Access.TLS(), Replicas: func() []string {
-		state, _ := env.state.get()
-		return secretSources(state)
-	}}
+	replicas := secret.Client{TLS: env.Access.TLS(), Replicas: func() []string { return secretSources(env.state.current()) }}
 	follower := delivery.Follower{
 		Root: env.Root, Node: env.Name, Store: env.Store, Log: env.Log,
 		Fetch: replicas.Fetch, Restarter: delivery.System{Root: env.Root},
@@ -45,7 +41,7 @@ func secretSources(s local.State) []string {
 			urls = append(urls, local.URL(address, layout.JoinPort))
 		}
 	}
-	rand.Shuffle(len(urls), func(i, j int) { urls[i], urls[j] = urls[j], urls[i] })
+	shuffle(urls)
 	if s.Node.Replica {
 		urls = slices.Insert(urls, 0, local.URL(s.Node.Address, layout.JoinPort))
 	}
@@ -57,7 +53,4 @@ func secretServer(env *Env, store clientv3.KV) http.Handler {
 	return secret.Server{Store: store, Log: env.Log, Trust: env.trust}
 }
 
-func (e *Env) trust() registry.Trust {
-	state, _ := e.state.get()
-	return state.Trust
-}
+func (e *Env) trust() registry.Trust { return e.state.current().Trust }

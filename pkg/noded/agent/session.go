@@ -185,8 +185,7 @@ func signOff(ctx context.Context, env *Env, lease clientv3.LeaseID) {
 func status(env *Env, bootID string) string {
 	observations, _ := env.observations.get() // BEFORE the findings, for which SoakChecks vouches
 	findings, _ := env.findings.get()
-	state, _ := env.state.get()
-	s := registry.Status{BootID: bootID, Version: osVersion(env.Root), Trust: state.Trust.Serial, Compose: project.OwnAbility}
+	s := registry.Status{BootID: bootID, Version: osVersion(env.Root), Trust: env.trust().Serial, Compose: project.OwnAbility}
 	s.Architecture = runtime.GOARCH
 	updater, _ := env.update.get()
 	s.Update, s.Pin, s.UpdateWait = updater.state, updater.pin, updater.wait

@@ -3,10 +3,10 @@ package agent
 import (
 	"context"
 	"errors"
+	"maps"
 	"net/netip"
 	"os"
 	"slices"
-	"sync"
 	"time"
 
 	"github.com/corebox-os/corebox/pkg/base/cadence"
@@ -56,13 +56,9 @@ func runTunnel(ctx context.Context, env *Env) error {
 	}
 	k := tunnelKeeper{env: env, host: wireguard.NewHost(env.Root), report: env.reporter()}
 	defer k.host.Close()
-	ctx, cancel := context.WithCancel(ctx)
-	var following sync.WaitGroup
-	defer following.Wait()
-	defer cancel()
 	members := newCell[[]tunnel.Member](nil)
 	floating := newCell[map[netip.Addr]string](nil)
-	following.Go(func() { followTunnels(ctx, env, members, floating) })
+	defer start(ctx, func(ctx context.Context) { followTunnels(ctx, env, members, floating) })()
 	k.load(ctx)
 	for began := time.Now(); ; {
 		current, membersChanged := members.get()
@@ -144,9 +140,7 @@ func (k *tunnelKeeper) round(ctx context.Context, view tunnel.View) (isAwaiting 
 		report.Phase = tunnel.Starting
 	}
 	k.env.observe(func(o *registry.Observations) { o.Tunnel = report })
-	for _, state := range verdict.Peers {
-		isAwaiting = isAwaiting || state == tunnel.Connecting
-	}
+	isAwaiting = slices.Contains(slices.Collect(maps.Values(verdict.Peers)), tunnel.Connecting)
 	return isAwaiting && err == nil, err
 }
 

@@ -24,12 +24,9 @@ func followTunnels(ctx context.Context, env *Env, members *cell[[]tunnel.Member]
 		}
 	}
 	for awaitSetting(false); ctx.Err() == nil; awaitSetting(false) {
-		whileOn, cancel := context.WithCancel(ctx)
-		var following sync.WaitGroup
-		following.Go(func() { followReports(whileOn, env, members, floating) })
+		stop := start(ctx, func(ctx context.Context) { followReports(ctx, env, members, floating) })
 		awaitSetting(true)
-		cancel()
-		following.Wait()
+		stop()
 		members.set(nil)
 		floating.set(nil)
 	}
@@ -102,8 +99,7 @@ func readTunnels(ctx context.Context, env *Env) (tunnel.View, error) {
 		return tunnel.View{}, err
 	}
 	entries, _, err := registry.List(ctx, env.Store)
-	state, _ := env.state.get()
-	view := tunnel.View{Self: env.Name, IsOff: keys.Settings.TunnelOff, IsStrict: state.IsTunnelStrict, Floating: floating}
+	view := tunnel.View{Self: env.Name, IsOff: keys.Settings.TunnelOff, IsStrict: env.state.current().IsTunnelStrict, Floating: floating}
 	for _, e := range entries {
 		m := tunnel.Member{Name: e.Name, MachineID: e.MachineID, Address: e.Address, SecondAddress: e.SecondAddress}
 		if e.Status != nil {

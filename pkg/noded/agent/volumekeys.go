@@ -19,8 +19,7 @@ func runVolumeKeys(ctx context.Context, env *Env) error {
 	for due := time.Now(); ; {
 		pause := retry
 		err := depositGeneratedKeys(string(env.Root), func(k escrow.VolumeKey) error {
-			state, _ := env.state.get()
-			return escrow.DepositVolumeKey(ctx, env.Access.TLS(), secretSources(state), k)
+			return escrow.DepositVolumeKey(ctx, env.Access.TLS(), secretSources(env.state.current()), k)
 		})
 		if err == nil {
 			report()

@@ -4,6 +4,7 @@ import (
 	"context"
 	"encoding/hex"
 	"fmt"
+	"slices"
 	"strconv"
 	"strings"
 	"unicode"
@@ -50,18 +51,13 @@ type key struct {
 }
 
 // spans leaves out the cluster's own keys, which include the CA's and the groups' secrets.
-func (b *browser) spans() (spans []span) {
+func (b *browser) spans() []span {
 	all, hidden := under(b.prefix), under(layout.Root)
 	below, above := span{all.start, hidden.start}, span{max(all.start, hidden.end), all.end}
 	if all.end != noEnd {
 		below.end = min(below.end, all.end)
 	}
-	for _, s := range []span{below, above} {
-		if !s.empty() {
-			spans = append(spans, s)
-		}
-	}
-	return spans
+	return slices.DeleteFunc([]span{below, above}, span.empty)
 }
 
 func (b *browser) read(ctx context.Context, store clientv3.KV) (page, error) {

@@ -10,6 +10,7 @@ import (
 
 	"github.com/corebox-os/corebox/pkg/app/client/overview"
 	"github.com/corebox-os/corebox/pkg/app/store/records"
+	"github.com/corebox-os/corebox/pkg/base/lists"
 	"github.com/corebox-os/corebox/pkg/cluster/keyspace"
 	"github.com/corebox-os/corebox/pkg/cluster/registry"
 	"github.com/corebox-os/corebox/pkg/control/rollout"
@@ -31,11 +32,7 @@ func look(ctx context.Context, store *clientv3.Client) (v view, sender string, e
 	if err != nil {
 		return v, "", err
 	}
-	for _, n := range slices.Backward(cluster.Nodes) {
-		if n.Replica && n.Status != nil {
-			sender = n.Name
-		}
-	}
+	sender = lists.First(cluster.Nodes, func(n overview.Node) bool { return n.Replica && n.Status != nil }).Name
 	return newView(cluster, groups, rebooting), sender, nil
 }
 

@@ -114,9 +114,23 @@ func getAsKubelet(ctx context.Context, path string) ([]byte, error) {
 	return get(ctx, kubeletConfig, clusterAPI, path)
 }
 
+// getAsAdmin asks this node's own API server.
+func getAsAdmin(ctx context.Context, path string) ([]byte, error) {
+	return get(ctx, adminConfig, localAPI, path)
+}
+
+// getJSON decodes the response to a GET of a path.
+func getJSON[T any](ctx context.Context, get getter, path string, into *T) error {
+	text, err := get(ctx, path)
+	if err != nil {
+		return err
+	}
+	return json.Unmarshal(text, into)
+}
+
 // checkServing fails unless this node's API server is ready.
 func checkServing(ctx context.Context) error {
-	_, err := get(ctx, adminConfig, localAPI, "/readyz")
+	_, err := getAsAdmin(ctx, "/readyz")
 	return err
 }
 
@@ -133,14 +147,11 @@ type nodeObject struct {
 }
 
 func getNode(ctx context.Context, name string) (n nodeObject, err error) {
-	text, err := getAsKubelet(ctx, "/api/v1/nodes/"+name)
+	err = getJSON(ctx, getAsKubelet, "/api/v1/nodes/"+name, &n)
 	if errors.Is(err, errNotFound) {
 		return n, errNoNode
 	}
-	if err != nil {
-		return n, err
-	}
-	return n, json.Unmarshal(text, &n)
+	return n, err
 }
 
 // kubelet returns the version without a build's suffix, or zero.
@@ -192,31 +203,24 @@ func (n nodeObject) pressure() string {
 
 // controllersLease returns when the leading kube-controller-manager took its lease and last renewed it, by its own clock.
 func controllersLease(ctx context.Context) (acquired, renewed time.Time, err error) {
-	text, err := get(ctx, adminConfig, localAPI, "/apis/coordination.k8s.io/v1/namespaces/kube-system/leases/kube-controller-manager")
-	if err != nil {
-		return acquired, renewed, err
-	}
 	var lease struct {
 		Spec struct{ AcquireTime, RenewTime time.Time }
 	}
-	err = json.Unmarshal(text, &lease)
+	err = getJSON(ctx, getAsAdmin, "/apis/coordination.k8s.io/v1/namespaces/kube-system/leases/kube-controller-manager", &lease)
 	return lease.Spec.AcquireTime, lease.Spec.RenewTime, err
 }
 
 // checkProxies fails while kube-proxy is being rolled out. A cluster may do without it.
 func checkProxies(ctx context.Context) error {
-	text, err := getAsKubelet(ctx, "/apis/apps/v1/namespaces/kube-system/daemonsets/kube-proxy")
-	if errors.Is(err, errNotFound) {
-		return nil
-	}
-	if err != nil {
-		return err
-	}
 	var set struct {
 		Metadata struct{ Generation int }
 		Status   struct{ ObservedGeneration, DesiredNumberScheduled, UpdatedNumberScheduled, NumberAvailable int }
 	}
-	if err := json.Unmarshal(text, &set); err != nil {
+	err := getJSON(ctx, getAsKubelet, "/apis/apps/v1/namespaces/kube-system/daemonsets/kube-proxy", &set)
+	if errors.Is(err, errNotFound) {
+		return nil
+	}
+	if err != nil {
 		return err
 	}
 	done := min(set.Status.UpdatedNumberScheduled, set.Status.NumberAvailable)
@@ -227,10 +231,7 @@ func checkProxies(ctx context.Context) error {
 }
 
 func pendingRequests(ctx context.Context) (pending []plan.Request, err error) {
-	text, err := get(ctx, adminConfig, localAPI, "/apis/certificates.k8s.io/v1/certificatesigningrequests?fieldSelector=spec.signerName=kubernetes.io/kubelet-serving")
-	if err != nil {
-		return nil, err
-	}
+	const path = "/apis/certificates.k8s.io/v1/certificatesigningrequests?fieldSelector=spec.signerName=kubernetes.io/kubelet-serving"
 	var list struct {
 		Items []struct {
 			Metadata struct{ Name string }
@@ -241,7 +242,7 @@ func pendingRequests(ctx context.Context) (pending []plan.Request, err error) {
 			Status struct{ Conditions []struct{} }
 		}
 	}
-	if err := json.Unmarshal(text, &list); err != nil {
+	if err := getJSON(ctx, getAsAdmin, path, &list); err != nil {
 		return nil, err
 	}
 	for _, item := range list.Items {

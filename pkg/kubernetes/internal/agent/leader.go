@@ -12,9 +12,10 @@ import (
 	"os"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/corebox-os/corebox/pkg/base/clock"
-	"github.com/corebox-os/corebox/pkg/cluster/authority"
+	"github.com/corebox-os/corebox/pkg/cluster/secret"
 	"github.com/corebox-os/corebox/pkg/control/rollout"
 	"github.com/corebox-os/corebox/pkg/kubernetes/internal/manifest"
 	"github.com/corebox-os/corebox/pkg/kubernetes/internal/plan"
@@ -26,7 +27,7 @@ func (r *round) setSecret(ctx context.Context, name, nodes string, value []byte)
 	if err != nil {
 		return err
 	}
-	_, err = authority.New(r.store).SetSecret(ctx, name, func(s *authority.Secret) error {
+	_, err = secret.Set(ctx, r.store, name, time.Now(), func(s *secret.Secret) error {
 		s.Selector, s.Value = selector, value
 		return nil
 	})
@@ -96,7 +97,7 @@ func (r *round) revokeToken(ctx context.Context) error {
 	if err := r.deleteToken(ctx); err != nil {
 		return err
 	}
-	return authority.New(r.store).DeleteSecret(ctx, record.JoinSecret)
+	return secret.Delete(ctx, r.store, record.JoinSecret)
 }
 
 // deleteToken makes Kubernetes forget the token that the secret holds.
@@ -182,7 +183,7 @@ func (r *round) missingKubeadmAddons(ctx context.Context) ([]plan.Addon, error) 
 
 // restoreProxy stores our settings first if they were deleted too. kubeadm's own need iptables.
 func (r *round) restoreProxy(ctx context.Context) error {
-	_, err := get(ctx, adminConfig, localAPI, "/api/v1/namespaces/kube-system/configmaps/kube-proxy")
+	_, err := getAsAdmin(ctx, "/api/v1/namespaces/kube-system/configmaps/kube-proxy")
 	if errors.Is(err, errNotFound) {
 		err = r.storeProxySettings(ctx)
 	}

@@ -69,7 +69,7 @@ func (r *round) create(ctx context.Context) error {
 func (r *round) applyStoredConfig(ctx context.Context) error {
 	// kubeadm reads the node's address from this pod, which may still be that of a lost node with the same name.
 	err := await(ctx, startTime, func() error {
-		pod, err := get(ctx, adminConfig, localAPI, "/api/v1/namespaces/kube-system/pods/kube-apiserver-"+r.self.Name)
+		pod, err := getAsAdmin(ctx, "/api/v1/namespaces/kube-system/pods/kube-apiserver-"+r.self.Name)
 		if err == nil && !bytes.Contains(pod, []byte(`"`+r.self.Address.String()+":"+manifest.APIPort+`"`)) {
 			return errors.New("the kubelet has not registered its API server")
 		}

@@ -11,6 +11,8 @@ import (
 	"slices"
 
 	"golang.org/x/sys/unix"
+
+	"github.com/corebox-os/corebox/pkg/base/jsonfile"
 )
 
 // safetyCopy exists while kubeadm replaces files. It does so in place and without syncing, and cannot
@@ -56,15 +58,12 @@ func save(archive string, patterns ...string) error {
 // repair puts ALL saved files back if one is damaged, since keys and certificates belong together.
 // It then removes the archive, if there is one.
 func repair(archive string) error {
-	text, err := os.ReadFile(archive)
+	var files map[string][]byte
+	err := jsonfile.Read(archive, &files)
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil
 	}
 	if err != nil {
-		return err
-	}
-	var files map[string][]byte
-	if err := json.Unmarshal(text, &files); err != nil {
 		return err
 	}
 	var intact, damaged []string

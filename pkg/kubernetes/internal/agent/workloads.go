@@ -51,16 +51,13 @@ func observeWorkloads(ctx context.Context, spec plan.Spec, get getter) plan.Obse
 }
 
 func hasDNS(ctx context.Context, get getter) (bool, error) {
-	text, err := get(ctx, "/apis/discovery.k8s.io/v1/namespaces/kube-system/endpointslices?labelSelector=kubernetes.io/service-name=kube-dns")
-	if err != nil {
-		return false, err
-	}
+	const path = "/apis/discovery.k8s.io/v1/namespaces/kube-system/endpointslices?labelSelector=kubernetes.io/service-name=kube-dns"
 	var list struct {
 		Items []struct {
 			Endpoints []struct{ Conditions struct{ Ready *bool } }
 		}
 	}
-	if err := json.Unmarshal(text, &list); err != nil {
+	if err := getJSON(ctx, get, path, &list); err != nil {
 		return false, err
 	}
 	for _, slice := range list.Items {
@@ -98,19 +95,11 @@ func observeWorkload(ctx context.Context, get getter, w *plan.Workload) error {
 	w.Changed = object.Status.ObservedGeneration < object.Metadata.Generation
 	w.Nodes = object.Status.DesiredNumberScheduled
 
-	text, err = get(ctx, fmt.Sprintf("/api/v1/namespaces/%s/pods?labelSelector=k8s-app=%s", w.Namespace, w.App))
-	if err != nil {
-		return err
-	}
 	var list struct{ Items []podObject }
-	if err := json.Unmarshal(text, &list); err != nil {
+	if err := getJSON(ctx, get, fmt.Sprintf("/api/v1/namespaces/%s/pods?labelSelector=k8s-app=%s", w.Namespace, w.App), &list); err != nil {
 		return err
 	}
-	for _, pod := range list.Items {
-		if pod.counts() {
-			w.Pods = append(w.Pods, pod.summary())
-		}
-	}
+	w.Pods = append(w.Pods, lists.Map(lists.Filter(list.Items, podObject.counts), podObject.summary)...)
 	someAreReady := slices.ContainsFunc(w.Pods, func(p plan.Pod) bool { return p.Ready })
 	if w.Serves != "" && someAreReady {
 		w.Unserved = checkItems(ctx, get, w.Serves)
@@ -120,12 +109,8 @@ func observeWorkload(ctx context.Context, get getter, w *plan.Workload) error {
 
 // checkItems fails unless a list has some.
 func checkItems(ctx context.Context, get getter, path string) error {
-	text, err := get(ctx, path)
-	if err != nil {
-		return err
-	}
 	var list struct{ Items []struct{} }
-	if err := json.Unmarshal(text, &list); err != nil {
+	if err := getJSON(ctx, get, path, &list); err != nil {
 		return err
 	}
 	if len(list.Items) == 0 {
@@ -145,12 +130,8 @@ func (r *round) checkPodsReported(ctx context.Context, get getter) error {
 	apps := lists.Map(r.cluster.Spec.Workloads(), func(w plan.Workload) string { return w.App })
 	// A kubelet may list only the pods of its own node.
 	query := url.Values{"fieldSelector": {"spec.nodeName=" + r.self.Name}, "labelSelector": {"k8s-app in (" + strings.Join(apps, ",") + ")"}}
-	text, err := get(ctx, "/api/v1/pods?"+query.Encode())
-	if err != nil {
-		return err
-	}
 	var list struct{ Items []podObject }
-	if err := json.Unmarshal(text, &list); err != nil {
+	if err := getJSON(ctx, get, "/api/v1/pods?"+query.Encode(), &list); err != nil {
 		return err
 	}
 	listed, err := execute(ctx, nil, "box", "ps", "--quiet", "--no-trunc") // AFTER the API, so that it has the newest

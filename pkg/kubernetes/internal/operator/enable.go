@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/corebox-os/corebox/pkg/app/client/catalog"
+	"github.com/corebox-os/corebox/pkg/base/lists"
 	"github.com/corebox-os/corebox/pkg/cluster/registry"
 	"github.com/corebox-os/corebox/pkg/control/rollout"
 	"github.com/corebox-os/corebox/pkg/kubernetes/internal/download"
@@ -191,17 +192,11 @@ func (o Operator) firstSpec(ctx context.Context) (plan.Spec, error) {
 func apply(ctx context.Context, c *plan.Cluster, o Options, exists bool) error {
 	s := &c.Spec
 	before := *s
-	if o.Mirror != nil {
-		s.Mirror = *o.Mirror
-	}
-	if o.Registry != nil {
-		s.Registry = *o.Registry
-	}
+	s.Mirror = *cmp.Or(o.Mirror, &s.Mirror)
+	s.Registry = *cmp.Or(o.Registry, &s.Registry)
 	if o.Addons != nil {
-		s.Addons = nil
-		for _, name := range slices.Compact(slices.Sorted(slices.Values(*o.Addons))) {
-			s.Addons = append(s.Addons, plan.Addon(name))
-		}
+		names := slices.Compact(slices.Sorted(slices.Values(*o.Addons)))
+		s.Addons = lists.Map(names, func(name string) plan.Addon { return plan.Addon(name) })
 	}
 	s.PodNetwork, s.ServiceNetwork = cmp.Or(o.PodNetwork.Masked(), s.PodNetwork), cmp.Or(o.ServiceNetwork.Masked(), s.ServiceNetwork)
 	mirror := download.Mirror(s.Mirror)

@@ -3,8 +3,11 @@ package plan
 import (
 	"cmp"
 	"fmt"
+	"maps"
 	"slices"
 	"time"
+
+	"github.com/corebox-os/corebox/pkg/base/lists"
 )
 
 // A Workload is a Deployment or a DaemonSet that the cluster needs, with what the API says of it.
@@ -50,11 +53,7 @@ type Crashes map[string]struct{ last, former time.Time }
 // Note remembers the crashes of the observed pods, and sets their Looping.
 func (c Crashes) Note(now time.Time, seen Observed) {
 	const memory = 10 * time.Minute // the kubelet restarts a container within five
-	for name, known := range c {
-		if now.Sub(known.last) > memory {
-			delete(c, name)
-		}
-	}
+	maps.DeleteFunc(c, func(_ string, known struct{ last, former time.Time }) bool { return now.Sub(known.last) > memory })
 	for _, w := range seen.Workloads {
 		for i, pod := range w.Pods {
 			known := c[pod.Name]
@@ -183,7 +182,8 @@ func (c Cluster) judgeWorkload(now time.Time, w Workload) string {
 	if ready == 0 {
 		return "no pod is ready"
 	}
-	wanted := min(w.Nodes, c.readyNodes())
+	readyNodes := lists.Count(c.staying().Members, func(m Member) bool { return m.Live && m.Active && m.Ready })
+	wanted := min(w.Nodes, readyNodes)
 	if ready < wanted {
 		return fmt.Sprintf("it runs on %d of %d nodes", ready, wanted)
 	}
@@ -191,15 +191,6 @@ func (c Cluster) judgeWorkload(now time.Time, w Workload) string {
 		return "it does not serve: " + w.Unserved.Error()
 	}
 	return ""
-}
-
-func (c Cluster) readyNodes() (count int) {
-	for _, m := range c.staying().Members {
-		if m.Live && m.Active && m.Ready {
-			count++
-		}
-	}
-	return count
 }
 
 // NeedsRestore reports whether the leader, AFTER the operator's last command, has missed an add-on that was installed.

@@ -9,12 +9,13 @@ import (
 	"maps"
 	"slices"
 	"strings"
+	"time"
 
 	clientv3 "go.etcd.io/etcd/client/v3"
 
-	"github.com/corebox-os/corebox/pkg/cluster/authority"
 	"github.com/corebox-os/corebox/pkg/cluster/keyspace"
 	"github.com/corebox-os/corebox/pkg/cluster/registry"
+	"github.com/corebox-os/corebox/pkg/cluster/secret"
 	"github.com/corebox-os/corebox/pkg/kubernetes/internal/plan"
 	"github.com/corebox-os/corebox/pkg/model/layout"
 )
@@ -148,9 +149,9 @@ func change[T plan.Spec | plan.Progress](ctx context.Context, store clientv3.KV,
 }
 
 // Secret returns one of the cluster's secrets, whose Value is nil if it does not exist. It needs an operator.
-func Secret(ctx context.Context, store *clientv3.Client, name string) (found authority.Secret, err error) {
+func Secret(ctx context.Context, store *clientv3.Client, name string) (found secret.Secret, err error) {
 	onlyReading := errors.New("only reading")
-	_, err = authority.New(store).SetSecret(ctx, name, func(s *authority.Secret) error {
+	_, err = secret.Set(ctx, store, name, time.Now(), func(s *secret.Secret) error {
 		found = *s
 		return onlyReading
 	})
@@ -168,7 +169,7 @@ func Erase(ctx context.Context, store *clientv3.Client) error {
 	for _, name := range []string{JoinSecret, CASecret} {
 		s, err := Secret(ctx, store, name)
 		if err == nil && s.Value != nil {
-			err = authority.New(store).DeleteSecret(ctx, name)
+			err = secret.Delete(ctx, store, name)
 		}
 		if err != nil {
 			return err

@@ -4,10 +4,11 @@ import (
 	"maps"
 	"slices"
 	"testing"
+	"time"
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/corebox-os/corebox/pkg/cluster/authority"
+	"github.com/corebox-os/corebox/pkg/cluster/secret"
 	"github.com/corebox-os/corebox/pkg/model/layout"
 	"github.com/corebox-os/corebox/pkg/testbed/kvtest"
 )
@@ -18,7 +19,7 @@ func TestEraseLeavesOnlyWhatIsNotKubernetes(t *testing.T) {
 		store.Put(key, "{}", 0)
 	}
 	for _, name := range []string{CASecret, "other"} { // there is no token to join with
-		_, err := authority.New(store.Client()).SetSecret(t.Context(), name, func(s *authority.Secret) error {
+		_, err := secret.Set(t.Context(), store.Client(), name, time.Now(), func(s *secret.Secret) error {
 			s.Value = []byte("key")
 			return nil
 		})

@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"github.com/corebox-os/corebox/pkg/app/client/nodeapi"
+	"github.com/corebox-os/corebox/pkg/base/lists"
 	"github.com/corebox-os/corebox/pkg/control/rollout"
 	"github.com/corebox-os/corebox/pkg/login/sshconfig/revocation"
 	"github.com/corebox-os/corebox/pkg/node/plan"
@@ -52,17 +53,12 @@ func strays(ctx context.Context, q nodeapi.DriftQuery) ([]plan.Drift, error) {
 
 func logins(ctx context.Context, request nodeapi.LoginQuery) (plan.Logins, error) {
 	q := provision.Query{Logins: true, IsDryRun: true}
-	for _, key := range request.Revoke {
-		q.Revocations = append(q.Revocations, revocation.Record{Key: key, IsRevoked: true})
-	}
+	q.Revocations = lists.Map(request.Revoke, func(key string) revocation.Record { return revocation.Record{Key: key, IsRevoked: true} })
 	response, err := q.Ask(ctx)
 	return plan.Logins{All: response.Logins, Needed: response.Held, IsBehind: response.IsBehind}, err
 }
 
-func secretUsers(ctx context.Context, q nodeapi.SecretQuery) (users []plan.SecretUser, err error) {
+func secretUsers(ctx context.Context, q nodeapi.SecretQuery) ([]plan.SecretUser, error) {
 	response, err := provision.Query{Secret: q.Secret}.Ask(ctx)
-	for _, unit := range response.Users {
-		users = append(users, plan.SecretUser{Unit: unit})
-	}
-	return users, err
+	return lists.Map(response.Users, func(unit string) plan.SecretUser { return plan.SecretUser{Unit: unit} }), err
 }

@@ -17,13 +17,14 @@ import (
 	"github.com/corebox-os/corebox/pkg/app/client/nodeapi"
 	"github.com/corebox-os/corebox/pkg/app/node/workload"
 	"github.com/corebox-os/corebox/pkg/app/servicelog"
+	"github.com/corebox-os/corebox/pkg/base/lists"
 	"github.com/corebox-os/corebox/pkg/base/portrange"
 	"github.com/corebox-os/corebox/pkg/cluster/boxconn"
 	"github.com/corebox-os/corebox/pkg/model/errcode"
 	"github.com/corebox-os/corebox/pkg/model/privateport"
 )
 
-func (s Server) containers(ctx context.Context, q nodeapi.ContainerQuery) (containers []nodeapi.Container, err error) {
+func (s Server) containers(ctx context.Context, q nodeapi.ContainerQuery) ([]nodeapi.Container, error) {
 	if !boxconn.InUse(s.Root) {
 		return nil, nil
 	}
@@ -36,10 +37,7 @@ func (s Server) containers(ctx context.Context, q nodeapi.ContainerQuery) (conta
 	if err != nil {
 		return nil, fmt.Errorf("cannot list the containers: %w", err)
 	}
-	for _, c := range list.Items {
-		containers = append(containers, summarize(c))
-	}
-	return containers, nil
+	return lists.Map(list.Items, summarize), nil
 }
 
 func summarize(c container.Summary) nodeapi.Container {

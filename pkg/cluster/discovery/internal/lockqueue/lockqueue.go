@@ -58,11 +58,7 @@ func Read(ctx context.Context, store clientv3.KV, prefix string, options ...clie
 	if err != nil {
 		return nil, fmt.Errorf("cannot read the locks: %w", err)
 	}
-	queue := Queue{}
-	for _, kv := range reply.Kvs {
-		queue = append(queue, EntryOf(kv))
-	}
-	return Sorted(queue), nil
+	return Sorted(lists.Map(reply.Kvs, EntryOf)), nil
 }
 
 // EntryOf decodes a key below layout.Locks.

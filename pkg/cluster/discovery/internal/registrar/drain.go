@@ -68,11 +68,16 @@ func (r *Registrar) Hold(scope drainer.Scope, mayBeDrained bool) {
 
 // Stopping holds the services of a container. Its next start declares them anew.
 func (r *Registrar) Stopping(container string) {
+	r.change(container, func(m *monitor) { m.stopping = true })
+}
+
+// change edits the monitors of a container, and publishes the result.
+func (r *Registrar) change(container string, edit func(*monitor)) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	for _, m := range r.monitors {
 		if m.definition.Container.ID == container {
-			m.stopping = true
+			edit(m)
 			r.publish(m)
 		}
 	}
@@ -80,18 +85,8 @@ func (r *Registrar) Stopping(container string) {
 
 // Divert holds the services of a container for some time.
 func (r *Registrar) Divert(container string, d time.Duration) {
-	set := func(isDiverted bool) {
-		r.mu.Lock()
-		defer r.mu.Unlock()
-		for _, m := range r.monitors {
-			if m.definition.Container.ID == container {
-				m.diverted = isDiverted
-				r.publish(m)
-			}
-		}
-	}
-	set(true)
-	time.AfterFunc(d, func() { set(false) })
+	r.change(container, func(m *monitor) { m.diverted = true })
+	time.AfterFunc(d, func() { r.change(container, func(m *monitor) { m.diverted = false }) })
 }
 
 // An Expectation says that a service has to be in the store, or must not be.

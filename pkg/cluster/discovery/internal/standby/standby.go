@@ -5,12 +5,12 @@
 package standby
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"os"
 	"path/filepath"
-	"slices"
 	"strings"
 	"sync"
 
@@ -201,14 +201,9 @@ func (l *Locks) CheckNow(ctx context.Context) (states []State) {
 }
 
 // checkUnits returns the first problem of the holder's units.
-func (l *Locks) checkUnits(ctx context.Context, lock lockfile.Lock) (units []fence.Unit, problem error) {
+func (l *Locks) checkUnits(ctx context.Context, lock lockfile.Lock) ([]fence.Unit, error) {
 	ctx, cancel := context.WithTimeout(ctx, systemdTimeout)
 	defer cancel()
-	units, problem = l.System.Show(ctx, lock.Units)
-	for _, u := range slices.Backward(units) {
-		if err := u.Problem(); err != nil {
-			problem = err
-		}
-	}
-	return units, problem
+	units, err := l.System.Show(ctx, lock.Units)
+	return units, cmp.Or(append(lists.Map(units, fence.Unit.Problem), err)...)
 }
