@@ -4,7 +4,10 @@ import (
 	"context"
 	"net/url"
 	"strconv"
+	"sync"
 	"time"
+
+	"github.com/corebox-os/corebox/pkg/base/clock"
 )
 
 // The routes of Socket for the node's permit. All take ?purpose=PURPOSE.
@@ -43,6 +46,20 @@ func (p Permit) Ask(ctx context.Context, isRepair bool) (*Refusal, error) {
 // Renew keeps a grant from lapsing.
 func (p Permit) Renew(ctx context.Context) {
 	_, _ = post[bool](ctx, p.Noded, p.route(RenewPath), SettleTimeout) // a noded that is down has no grant
+}
+
+// During renews a grant for as long as some work takes.
+func (p Permit) During(ctx context.Context, work func() error) error {
+	var renewer sync.WaitGroup
+	defer renewer.Wait()
+	working, cancel := context.WithCancel(ctx)
+	defer cancel()
+	renewer.Go(func() {
+		for clock.Sleep(working, time.Minute) {
+			p.Renew(working)
+		}
+	})
+	return work()
 }
 
 // Return gives a grant back, even if ctx has ended.

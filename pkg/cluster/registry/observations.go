@@ -13,6 +13,8 @@ type Observations struct {
 	Drain Drain `json:"drain,omitzero"`
 	// Permit is what the node asks the coordinator for, or has got.
 	Permit permit.Request `json:"permit,omitzero"`
+	// Migration is the service, as GROUP/SERVICE, whose migration runs on after its deploy has failed.
+	Migration string `json:"migration,omitempty"`
 	// Unreachable lists the nodes that this one, a replica, cannot connect to.
 	Unreachable []Unreachable `json:"unreachable,omitempty"`
 	Backup      Backup        `json:"backup,omitzero"` // of the replica that leads the store

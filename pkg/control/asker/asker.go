@@ -22,8 +22,10 @@ import (
 const (
 	// Timeout is how long Ask waits for a response. It outlasts the election of another coordinator.
 	Timeout = 12 * time.Second
-	// Lapse is how long a grant or a wait lasts after its last Ask or Renew, so that a caller which has died holds up nobody.
+	// Lapse is how long a grant lasts after its last Ask or Renew, so that a caller which has died holds up nobody.
 	Lapse = 5 * time.Minute
+	// waitLapse is the same for a wait. Under FleetLock, an updater asks only every five minutes or so.
+	waitLapse = 3 * Lapse
 )
 
 const silence = "for the cluster's coordinator, which does not respond"
@@ -132,6 +134,7 @@ func (a *Asker) conclude(request permit.Request, refusal *permit.Refusal) *permi
 		return nil
 	}
 	a.withdraw(request.Purpose)
+	c.lapse.Reset(waitLapse)
 	if c.refusedSince.IsZero() {
 		c.refusedSince = time.Now()
 	}

@@ -6,7 +6,6 @@ import (
 	"maps"
 	"slices"
 	"strings"
-	"sync"
 
 	"github.com/corebox-os/corebox/pkg/cluster/registry"
 	"github.com/corebox-os/corebox/pkg/control/rollout"
@@ -22,7 +21,7 @@ type Cluster struct {
 	Groups   map[string]rollout.Rollout
 	Progress map[string]rollout.Progress // by node
 	Permits  map[string]permit.Record    // by node
-	Services map[string][]string         // by node, the sorted names that it has in DNS
+	Services map[string][]string         // by node, the sorted names that it has in DNS, and the locks that it holds or stands by for
 }
 
 // Facts takes, by node, further names in DNS that it is known to share with another. The map may be nil.
@@ -36,6 +35,12 @@ func (c Cluster) underWay() (all []permit.Disruption) {
 		if r := c.Permits[n.Name]; r.IsGranted() {
 			d := r.Request.Disruption(n.Name)
 			d.IsEnding = isBack(r, n.Status)
+			all = append(all, d)
+		}
+		if n.Status != nil && n.Status.Migration != "" {
+			group, _, _ := strings.Cut(n.Status.Migration, "/")
+			d := c.Groups[group].Disruption(group, n.Name, true)
+			d.What = "the migration of " + n.Status.Migration
 			all = append(all, d)
 		}
 		for _, p := range c.Progress[n.Name].ByTurn() {
@@ -88,32 +93,50 @@ func (c Cluster) names(shared map[string][]string) (all []permit.Pool) {
 	return all
 }
 
-// projects returns a pool for each Compose service that should keep running.
+// projects returns a pool for each Compose service that should keep running. Each node counts with the revision that it has.
 func (c Cluster) projects() (all []permit.Pool) {
-	labels := sync.OnceValue(func() (all []registry.Labels) {
-		for _, n := range c.Nodes {
-			all = append(all, n.Facts())
-		}
-		return all
-	})
 	for _, group := range slices.Sorted(maps.Keys(c.Groups)) {
-		revision := c.Groups[group].Goal()
-		for _, s := range revision.Services {
-			if s.Once || slices.Contains(revision.Stopped, s.Name) || slices.Contains(revision.Jobs, s.Name) {
-				continue
-			}
-			pool := permit.Pool{Name: group + "/" + s.Name, Project: group, Members: map[string]permit.Health{}}
-			for i, n := range c.Nodes {
-				p, hasReported := c.Progress[n.Name]
-				hasProject := !hasReported || !p.Held[group].IsZero()
-				if hasProject && revision.Selector.Matches(labels()[i]) && s.Matches(labels()[i]) {
-					pool.Members[n.Name] = serviceHealth(n.Status, group, s.Name)
+		r, members := c.Groups[group], map[string]map[string]permit.Health{}
+		if len(r.Stable.Services)+len(r.Target.Services) == 0 {
+			continue
+		}
+		for _, n := range c.Nodes {
+			for _, service := range c.servicesOn(n, group) {
+				if members[service] == nil {
+					members[service] = map[string]permit.Health{}
 				}
+				members[service][n.Name] = serviceHealth(n.Status, group, service)
 			}
-			all = append(all, pool)
+		}
+		for _, service := range slices.Sorted(maps.Keys(members)) {
+			all = append(all, permit.Pool{Name: group + "/" + service, Project: group, Members: members[service]})
 		}
 	}
 	return all
+}
+
+func (c Cluster) servicesOn(n registry.Entry, group string) (names []string) {
+	r := c.Groups[group]
+	p, hasReported := c.Progress[n.Name]
+	revision := r.Goal()
+	switch held := p.Held[group]; {
+	case !hasReported:
+	case held.IsZero():
+		return nil
+	case held.IsOf(revision.Digest):
+	case held.IsOf(r.Stable.Digest):
+		revision = r.Stable
+	case held.IsOf(r.Target.Digest):
+		revision = r.Target
+	}
+	labels := n.Facts()
+	for _, s := range revision.Services {
+		mayEnd := s.Once || slices.Contains(revision.Stopped, s.Name) || slices.Contains(revision.Jobs, s.Name)
+		if !mayEnd && revision.Selector.Matches(labels) && s.Matches(labels) {
+			names = append(names, s.Name)
+		}
+	}
+	return names
 }
 
 // kubernetes returns the nodes with an API server, and all that run pods.
@@ -123,7 +146,7 @@ func (c Cluster) kubernetes() []permit.Pool {
 	for _, n := range c.Nodes {
 		role, health := n.Granted["kubernetes"], permit.Broken
 		if n.Status != nil {
-			health = permit.Working
+			health = healthOf(n.Status)
 		}
 		if role == "control-plane" {
 			servers.Members[n.Name] = health
@@ -157,13 +180,23 @@ func serviceHealth(status *registry.Status, group, service string) permit.Health
 	hides := func(f finding.Finding) bool {
 		return f.Conceals(finding.Scope{Kind: finding.Workload, Application: group})
 	}
+	isOfGroup := func(f finding.Finding) bool { return f.Kind == finding.Workload && f.Application == group }
 	switch {
 	case status == nil, has(status, isAbout), has(status, func(f finding.Finding) bool { return hides(f) && f.Severity != finding.Pending }):
 		return permit.Broken
-	case has(status, hides): // the node has not looked yet
+	case has(status, hides), isUndecided(status, group) && !has(status, isOfGroup): // another service that fails explains that
 		return min(healthOf(status), permit.Drained)
 	}
 	return healthOf(status)
+}
+
+// isUndecided reports whether a container of an application is not known to work yet. The group "" stands for any.
+func isUndecided(status *registry.Status, group string) bool {
+	return has(status, func(f finding.Finding) bool {
+		isListed := f.Kind == finding.Unknown && f.Application != "" && (group == "" || f.Application == group)
+		isCut := f.Kind == finding.Further && f.Conceals(finding.Scope{Kind: finding.Unknown, Application: group})
+		return f.Severity == finding.Pending && (isListed || isCut)
+	})
 }
 
 // isBack reports whether a node has rebooted since it has got its permit, and will not fall back.

@@ -6,9 +6,13 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/corebox-os/corebox/pkg/cluster/keyspace"
 	"github.com/corebox-os/corebox/pkg/cluster/registry"
+	"github.com/corebox-os/corebox/pkg/control/rollout"
 	"github.com/corebox-os/corebox/pkg/model/finding"
+	"github.com/corebox-os/corebox/pkg/model/layout"
 	"github.com/corebox-os/corebox/pkg/model/permit"
+	"github.com/corebox-os/corebox/pkg/model/project"
 )
 
 // cluster has nodes a, b and so on that are up. The first three have replicas.
@@ -108,6 +112,8 @@ func TestAnInstanceCountsWhileItsNodeIsDownAndNotOnceItIsRemoved(t *testing.T) {
 
 	c.node("e").Status = up
 	c.settle(0)
+	require.NotEmpty(t, c.ask("d"), "it may be about to report a failure")
+	c.settle(MaxLag)
 	require.Empty(t, c.ask("d"))
 }
 
@@ -121,4 +127,75 @@ func TestADrainDoesNotMakeABrokenInstanceTheLast(t *testing.T) {
 	require.Empty(t, c.ask("d"))
 	c.node("d").Status.Drain.By = []string{"update"}
 	require.Empty(t, c.ask("d"))
+}
+
+func TestOnlyAFailureThatMayBeItsOwnKeepsAName(t *testing.T) {
+	for failure, isKept := range map[struct {
+		name string
+		age  time.Duration
+	}]bool{{"app", time.Hour}: true, {"app", 2 * time.Hour}: false, {"web-1", 2 * time.Hour}: true} {
+		c := cluster(5)
+		c.Services["d"], c.Services["e"] = []string{"web"}, []string{"web"}
+		c.settle(0)
+		c.node("e").Status.Findings, c.Services["e"] = []finding.Finding{finding.New("workload "+failure.name, "")}, nil
+		outdated := c.Outdated(func(a Absence) time.Duration {
+			return map[string]time.Duration{"failing": failure.age, "lacking": time.Hour}[a.phase]
+		})
+		require.Equal(t, isKept, len(outdated) == 0, failure)
+	}
+}
+
+func TestAVoterThatAsksMayBeNeededWhateverItHasReported(t *testing.T) {
+	c := cluster(3)
+	c.node("a").Status.Findings, c.node("c").Status = []finding.Finding{{Kind: finding.Replica}}, nil
+	require.Contains(t, c.ask("a"), "the quorum")
+}
+
+func TestAHolderAndItsStandbyDoNotRebootTogether(t *testing.T) {
+	var s Source
+	stored := keyspace.NewCopy(s.Bindings()...)
+	for _, key := range []string{"db/d/boot", "db/e/boot", "backups:shop/d/backup"} {
+		stored.Put(layout.Locks+key, nil, 1, false)
+	}
+	c := cluster(5)
+	c.Services = s.Cluster().Services
+	require.Equal(t, []string{"lock db"}, c.Services["d"])
+	require.Empty(t, c.ask("d"))
+	require.Contains(t, c.ask("e"), "lock db")
+}
+
+// withShop has the application shop on d and e, and a paused revision that would take it to a and b.
+func withShop() *Cluster {
+	c := cluster(5)
+	on := func(digest string) rollout.Revision {
+		selector, _ := rollout.ParseSelector("has=" + digest) // it is valid
+		return rollout.Revision{Digest: digest, Selector: selector, Services: []project.Placement{{Name: "web"}}}
+	}
+	r := rollout.Rollout{Stable: on("old"), Target: on("new"), Phase: rollout.Paused}
+	r.Target.Services = append(r.Target.Services, project.Placement{Name: "db", DataNode: project.DataNode{Node: "c"}})
+	c.Groups, c.Progress = map[string]rollout.Rollout{"shop": r}, map[string]rollout.Progress{"a": {}, "b": {}, "c": {}}
+	for _, name := range []string{"d", "e"} {
+		c.node(name).Labels = registry.Labels{"has": "old"}
+		c.Progress[name] = rollout.Progress{Held: map[string]project.AssignmentRef{"shop": {Document: "old", Services: 1}}}
+	}
+	return c
+}
+
+func TestTheInstancesThatRunCountDuringARollout(t *testing.T) {
+	c := withShop()
+	require.Empty(t, c.ask("d"))
+	require.Contains(t, c.ask("e"), "shop/web")
+}
+
+func TestAnInstanceThatIsStartingIsNoSpare(t *testing.T) {
+	c := withShop()
+	c.node("d").Status.Findings = []finding.Finding{{Kind: finding.Unknown, Subject: finding.Subject{Application: "shop"}, Severity: finding.Pending}}
+	require.Contains(t, c.ask("e"), "shop/web")
+	require.True(t, IsStarting(c.node("d").Status, nil, nil))
+}
+
+func TestAMigrationKeepsTheNodeOfItsData(t *testing.T) {
+	c := withShop()
+	c.node("d").Status.Migration = "shop/migrate"
+	require.Equal(t, "for the migration of shop/migrate", c.ask("c"))
 }

@@ -2,7 +2,9 @@ package pools
 
 import (
 	"maps"
+	"math"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/corebox-os/corebox/pkg/base/drainer"
@@ -19,6 +21,8 @@ const (
 	maxAbsence = 15 * time.Minute
 	// maxStart is how long a node that is back keeps it while its services start.
 	maxStart = 2 * time.Minute
+	// MaxLag is how long after a name has left DNS its node may report the failure.
+	MaxLag = 30 * time.Second
 )
 
 // IsAsking reports whether a node's request has no response yet.
@@ -35,23 +39,26 @@ func (c Cluster) Respond(n registry.Entry) permit.Record {
 	r.Request, r.BootID, r.Refusal = n.Status.Permit, n.Status.BootID, nil
 	c.Permits = maps.Clone(c.Permits)
 	c.Permits[n.Name] = permit.Record{Services: r.Services, Down: r.Down}
-	r.Refusal = c.Facts(nil).Ask(r.Request.Disruption(n.Name))
+	facts := c.Facts(nil)
+	for _, p := range facts.Pools {
+		if _, isMember := p.Members[n.Name]; isMember && p.IsQuorum { // whatever it has reported, the store may be using its vote by now
+			p.Members[n.Name] = permit.Working
+		}
+	}
+	r.Refusal = facts.Ask(r.Request.Disruption(n.Name))
 	return r
 }
 
-// An Absence is a phase of a node between its permit and its return. It is a key for clock.Ages.
-type Absence struct {
-	node, request string
-	isBack        bool
-}
+// An Absence is a key for clock.Ages: a phase of a node between its permit and its return, a missing name, or a failure.
+type Absence struct{ node, phase, of string }
 
 // Outdated returns the records of the nodes that have changed for another reason than a request.
 func (c Cluster) Outdated(ageOf func(Absence) time.Duration) map[string]permit.Record {
 	kept, instances := map[string][]string{}, map[string]int{}
 	for _, n := range c.Nodes {
 		names := c.Services[n.Name]
-		if r := c.Permits[n.Name]; len(r.Services) > 0 && (r.IsGranted() || mayLackInstances(n.Status)) {
-			names = slices.Compact(slices.Sorted(slices.Values(slices.Concat(names, r.Services))))
+		if missed := c.missed(n, ageOf); len(missed) > 0 {
+			names = slices.Sorted(slices.Values(slices.Concat(names, missed)))
 		}
 		kept[n.Name] = names
 		for _, name := range names {
@@ -73,12 +80,37 @@ func (c Cluster) Outdated(ageOf func(Absence) time.Duration) map[string]permit.R
 	return outdated
 }
 
-// mayLackInstances is false for a node that has taken a name out of DNS for no other reason than that its service has gone.
-func mayLackInstances(status *registry.Status) bool {
-	return status == nil || len(status.Drain.By) > 0 || has(status, func(f finding.Finding) bool {
-		isAboutServices := f.Kind == finding.Workload || f.Kind == finding.Check || f.Conceals(finding.Scope{Kind: finding.Check})
-		return isAboutServices && f.Severity != finding.Warning
+// missed returns the names that a node has lost because their instances are down, and not because they were removed.
+func (c Cluster) missed(n registry.Entry, ageOf func(Absence) time.Duration) []string {
+	r := c.Permits[n.Name]
+	if len(r.Services) == 0 {
+		return nil
+	}
+	var failures []finding.Finding
+	newest := time.Duration(math.MaxInt64) // the age of the workload that has failed last
+	if n.Status != nil {
+		failures = lists.Filter(n.Status.Findings, func(f finding.Finding) bool { return f.Severity != finding.Warning })
+	}
+	for _, f := range failures {
+		if f.Kind == finding.Workload {
+			newest = min(newest, ageOf(Absence{n.Name, "failing", f.Topic()}))
+		}
+	}
+	return lists.Filter(r.Services, func(name string) bool {
+		if slices.Contains(c.Services[n.Name], name) {
+			return false
+		}
+		isNamed := slices.ContainsFunc(failures, func(f finding.Finding) bool {
+			return strings.Contains(f.Topic(), name) || f.Conceals(finding.Scope{Kind: finding.Check})
+		})
+		age := ageOf(Absence{n.Name, "lacking", name})
+		return n.Status == nil || r.IsGranted() || len(n.Status.Drain.By) > 0 || isNamed || age < MaxLag || newest < age+MaxLag
 	})
+}
+
+// LacksNames reports whether a node that is up lacks a name which is still counted.
+func (c Cluster) LacksNames(n registry.Entry) bool {
+	return n.Status != nil && slices.ContainsFunc(c.Permits[n.Name].Services, func(name string) bool { return !slices.Contains(c.Services[n.Name], name) })
 }
 
 func (c Cluster) keepsRequest(n registry.Entry, ageOf func(Absence) time.Duration) bool {
@@ -91,11 +123,11 @@ func (c Cluster) keepsRequest(n registry.Entry, ageOf func(Absence) time.Duratio
 	case n.Status != nil && n.Status.BootID == r.BootID && !slices.Contains(n.Status.Drain.By, string(drainer.Shutdown)): // it has given it back
 		return false
 	case !isBack(r, n.Status):
-		return ageOf(Absence{n.Name, r.Request.ID, false}) < maxAbsence
+		return ageOf(Absence{n.Name, "away", r.Request.ID}) < maxAbsence
 	}
 	mayBeOnTrial := r.Request.Purpose == permit.Update && n.Status.Update == "" // its updater has not reported yet
 	isStarting := mayBeOnTrial || slices.Contains(n.Status.Drain.By, string(drainer.Update)) || IsStarting(n.Status, r.Services, c.Services[n.Name])
-	return isStarting && ageOf(Absence{n.Name, r.Request.ID, true}) < maxStart
+	return isStarting && ageOf(Absence{n.Name, "back", r.Request.ID}) < maxStart
 }
 
 // IsStarting reports whether a node that has rebooted has yet to report its replica and its services, or lacks a name that it had in DNS.
@@ -104,5 +136,5 @@ func IsStarting(status *registry.Status, namesBefore, names []string) bool {
 		isAboutServices := f.Kind == finding.Workload || f.Conceals(finding.Scope{Kind: finding.Workload})
 		return f.Kind == finding.Replica || f.Severity == finding.Pending && isAboutServices
 	}
-	return has(status, isPending) || slices.ContainsFunc(namesBefore, func(name string) bool { return !slices.Contains(names, name) })
+	return has(status, isPending) || isUndecided(status, "") || slices.ContainsFunc(namesBefore, func(name string) bool { return !slices.Contains(names, name) })
 }

@@ -17,12 +17,16 @@ import (
 	"github.com/corebox-os/corebox/pkg/control/keys"
 	"github.com/corebox-os/corebox/pkg/control/rollout"
 	"github.com/corebox-os/corebox/pkg/control/runner"
+	"github.com/corebox-os/corebox/pkg/model/finding"
 	"github.com/corebox-os/corebox/pkg/model/layout"
 	"github.com/corebox-os/corebox/pkg/model/permit"
 )
 
-// instances is read only for its keys.
-const instances keyspace.Map[[]byte] = layout.Services
+// These are read only for their keys, which begin with NAME/NODE/.
+const (
+	instances keyspace.Map[[]byte] = layout.Services
+	standbys  keyspace.Map[[]byte] = layout.Locks
+)
 
 // maxVotersAge is how long a list of the store's members is used. kvd moves votes by itself, and no key shows that.
 const maxVotersAge = 2 * time.Second
@@ -35,9 +39,9 @@ type Source struct {
 	Progress map[string]rollout.Progress
 	Permits  map[string]permit.Record
 
-	instances map[string][]byte
-	members   []*etcdserverpb.Member
-	membersAt time.Time
+	instances, standbys map[string][]byte
+	members             []*etcdserverpb.Member
+	membersAt           time.Time
 }
 
 // Bindings connects all maps to a copy.
@@ -47,7 +51,8 @@ func (s *Source) Bindings() []keyspace.Binding {
 
 // OwnBindings is Bindings for a source that shares the maps Nodes, Live, Groups and Progress with the owner of the copy.
 func (s *Source) OwnBindings() []keyspace.Binding {
-	return []keyspace.Binding{keys.Permits.Into(&s.Permits), instances.IntoAs(&s.instances, func([]byte) []byte { return nil })}
+	drop := func([]byte) []byte { return nil }
+	return []keyspace.Binding{keys.Permits.Into(&s.Permits), instances.IntoAs(&s.instances, drop), standbys.IntoAs(&s.standbys, drop)}
 }
 
 // HasVoters reports whether the list of the store's members is recent.
@@ -85,11 +90,20 @@ func (s *Source) Cluster() Cluster {
 		}
 	}
 	for key := range s.instances {
-		service, rest, _ := strings.Cut(key, "/")
-		node, _, _ := strings.Cut(rest, "/")
-		if at, isKnown := slices.BinarySearch(c.Services[node], service); !isKnown {
-			c.Services[node] = slices.Insert(c.Services[node], at, service)
+		c.addName(key)
+	}
+	for key := range s.standbys {
+		if !strings.HasPrefix(key, "backups:") { // the queue of a repository
+			c.addName(string(finding.Lock) + " " + key)
 		}
 	}
 	return c
+}
+
+func (c Cluster) addName(key string) {
+	name, rest, _ := strings.Cut(key, "/")
+	node, _, _ := strings.Cut(rest, "/")
+	if at, isKnown := slices.BinarySearch(c.Services[node], name); !isKnown {
+		c.Services[node] = slices.Insert(c.Services[node], at, name)
+	}
 }

@@ -22,7 +22,6 @@ import (
 	"github.com/corebox-os/corebox/pkg/control/rollout"
 	"github.com/corebox-os/corebox/pkg/control/runner"
 	"github.com/corebox-os/corebox/pkg/control/stage"
-	"github.com/corebox-os/corebox/pkg/model/layout"
 	"github.com/corebox-os/corebox/pkg/model/permit"
 	"github.com/corebox-os/corebox/pkg/model/project"
 )
@@ -56,7 +55,7 @@ type coordinator struct {
 func newCoordinator(log *logrus.Entry) *coordinator {
 	c := &coordinator{Cache: records.New(), log: log, began: time.Now(), details: map[string][]stage.Details{}, tied: map[string]int{}}
 	c.source = pools.Source{Nodes: c.Nodes, Live: c.Live, Groups: c.Rollouts, Progress: c.Progress}
-	c.Ranges = append(c.Ranges, keys.Specs.Range(), keyspace.Prefix(layout.Locks))
+	c.Ranges = append(c.Ranges, keys.Specs.Range())
 	c.Bind(append(c.source.OwnBindings(), registry.SettingsKey.Into(&c.settings))...)
 	return c
 }
@@ -81,15 +80,17 @@ func (c *coordinator) decide(m runner.Moment) runner.Steps {
 	}
 	readVoters := runner.Steps{Jobs: []runner.Job{c.source.ReadVoters()}}
 	// A store that regains its quorum begins a term, and renews all leases. Until they can have ended, a status may be a dead node's.
-	doubt := c.began.Add(c.settings.LeaseTTL() + time.Second).Sub(m.Now)
+	isInDoubt := len(cluster.Nodes) > 1 && m.Now.Sub(c.began) <= c.settings.LeaseTTL()+time.Second
 	switch at := slices.IndexFunc(cluster.Nodes, cluster.IsAsking); {
-	case at >= 0 && len(cluster.Nodes) > 1 && doubt > 0:
-		return runner.Steps{Wake: doubt}
 	case at >= 0 && !c.source.HasVoters(m.Now):
 		return readVoters
 	case at >= 0:
 		n := cluster.Nodes[at]
-		return write(keys.Permits.At(n.Name).Put(cluster.Respond(n)))
+		r := cluster.Respond(n)
+		if isInDoubt && r.IsGranted() {
+			r.Refusal = &permit.Refusal{Reason: "for the cluster's new coordinator", Passes: true}
+		}
+		return write(keys.Permits.At(n.Name).Put(r))
 	}
 
 	state := c.StateAt(m.Now)
@@ -108,6 +109,8 @@ func (c *coordinator) decide(m runner.Moment) runner.Steps {
 		return c.take(step, bars)
 	case len(known.Harm) > 0 || c.hasDeadlines():
 		return runner.Steps{Wake: time.Second}
+	case slices.ContainsFunc(cluster.Nodes, cluster.LacksNames):
+		return runner.Steps{Wake: pools.MaxLag}
 	}
 	return runner.Steps{}
 }

@@ -158,6 +158,10 @@ func (p *pass) member(e registry.Entry) *member {
 			m.retryCanary(stored)
 		}
 	}
+	isWell := e.Status != nil && len(e.Status.Drain.By) == 0 && len(problemsOf(e.Status)) == 0
+	if isWell && stored.Standing != upgrades.Upgrading { // so a name that it lacks was removed
+		m.record.Services = nil
+	}
 	hasResponded := m.isSeen && m.seen.HasResponded()
 	m.record.IsLost = (stored.IsLost || stored.Standing == upgrades.Failed) && !hasResponded
 	m.record.Services = slices.Compact(slices.Sorted(slices.Values(slices.Concat(m.record.Services, p.shared[e.Name]))))

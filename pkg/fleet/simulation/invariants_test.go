@@ -28,7 +28,7 @@ func (n *node) hasUnseenFault() bool { return time.Since(n.lastFault) < noticeTi
 
 func (n *node) checkMigration() {
 	if n.isMigrating() {
-		n.f.violate("a reboot of " + n.Name + " has cut a migration")
+		n.f.violate("a reboot or a config has cut the migration on " + n.Name)
 	}
 }
 
@@ -66,6 +66,9 @@ func (n *node) runsBad(group string) bool {
 // checkTurn is called before a group's service restarts. A turn need not wait for an instance that is down through no doing of ours.
 func (n *node) checkTurn(group string, c content) {
 	n.checkCanary(c)
+	if group == base {
+		n.checkMigration()
+	}
 	isInOurHands := func(other *node) bool {
 		if other.isLost || other.isCut || other.hasUnseenFault() {
 			return false

@@ -245,6 +245,9 @@ func (n *node) report() report {
 	checks := map[string]bool{base: true, site: true, shop: true, layout.UpgradeCourses + upgrades.Release: true}
 	s := registry.Status{BootID: fmt.Sprint(n.Name, "-", n.boots), Version: n.status.Running.Version, Compose: project.OwnAbility, Update: string(n.status.State)}
 	s.Permit, s.Drain.By, s.SoakChecks = n.request, n.drains, checks
+	if n.isMigrating() && n.trials[shop] == nil {
+		s.Migration = shop + "/" + shop
+	}
 	if u := n.status.Update; u != nil {
 		s.Update += ":" + u.Version
 	}

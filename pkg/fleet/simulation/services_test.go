@@ -58,7 +58,7 @@ func (n *node) findings() (all []finding.Finding) {
 			f.Application, f.Service = group, group
 		}
 		if s.isStarting {
-			f.Severity, f.Cause = finding.Pending, "it is starting"
+			f.Kind, f.Service, f.Severity, f.Cause = finding.Unknown, "", finding.Pending, "it is not known to work yet"
 		}
 		if s.isStarting || s.hasFailed {
 			all = append(all, f)
@@ -145,6 +145,7 @@ func (n *node) try(ctx context.Context, r follower.Request) (reply follower.Repl
 func (n *node) migrate(c content) {
 	if c.migration > 0 {
 		n.migratingUntil = time.Now().Add(c.migration)
+		n.f.later(n.ctx, c.migration, n.touch)
 	}
 }
 

@@ -9,6 +9,7 @@ import (
 
 	"github.com/corebox-os/corebox/pkg/app/client/nodeapi"
 	"github.com/corebox-os/corebox/pkg/app/node/follower"
+	"github.com/corebox-os/corebox/pkg/app/node/workload"
 	"github.com/corebox-os/corebox/pkg/app/replica/blobserver"
 	"github.com/corebox-os/corebox/pkg/base/tasks"
 	"github.com/corebox-os/corebox/pkg/cluster/local"
@@ -28,7 +29,9 @@ func runGroups(ctx context.Context, env *Env) error {
 	var watcher sync.WaitGroup
 	defer watcher.Wait()
 	watcher.Go(func() { soaks.run(ctx) })
-	follower.Follow(ctx, env.Store, env.Name, signallingEnds(env, soaks.around(placesOf(env).Around(machine))), env.Log)
+	migrations := newMigrationReports(workload.Node{Root: env.Root}.Migrating, env.observe)
+	watcher.Go(func() { migrations.run(ctx) })
+	follower.Follow(ctx, env.Store, env.Name, signallingEnds(env, soaks.around(placesOf(env).Around(migrations.around(machine)))), env.Log)
 	return nil
 }
 

@@ -99,7 +99,7 @@ func (a *agent) execute(ctx context.Context, step plan.Step) error {
 	case plan.Ask:
 		return a.askPermit(ctx)
 	case plan.Drain:
-		return a.drain(ctx)
+		return a.permit().During(ctx, func() error { return a.drain(ctx) })
 	case plan.Warn:
 		a.warn()
 		return nil

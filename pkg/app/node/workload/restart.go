@@ -379,16 +379,22 @@ func (n Node) lookAtContainer(ctx context.Context, name string) (seen sighting, 
 
 // Migration names what a reboot would cut short, or returns "". A migration may outlast the trial that has started it.
 func (n Node) Migration(ctx context.Context) string {
-	root := string(n.Root)
-	change := entrance.UnderWay(root)
-	if change != "" || len(projectdir.Locals(root)) == 0 || !boxconn.Runs(n.Root) {
+	if change := entrance.UnderWay(string(n.Root)); change != "" {
 		return change
 	}
-	service, _ := helpercall.Migration(ctx, root, os.Stderr) // a broken helper must not prevent the update that repairs it
-	if service == "" {
+	if service := n.Migrating(ctx); service != "" {
+		return "the migration of " + service
+	}
+	return ""
+}
+
+// Migrating returns a service that is migrating or initialising its data, as GROUP/SERVICE, or "".
+func (n Node) Migrating(ctx context.Context) string {
+	if len(projectdir.Locals(string(n.Root))) == 0 || !boxconn.Runs(n.Root) {
 		return ""
 	}
-	return "the migration of " + service
+	service, _ := helpercall.Migration(ctx, string(n.Root), os.Stderr) // a broken helper must not prevent the update that repairs it
+	return service
 }
 
 // Reboot withdraws the services that other nodes have too, calls drained, and reboots.

@@ -3,10 +3,8 @@ package agent
 import (
 	"context"
 	"strings"
-	"sync"
 	"time"
 
-	"github.com/corebox-os/corebox/pkg/base/clock"
 	"github.com/corebox-os/corebox/pkg/base/drainer"
 	"github.com/corebox-os/corebox/pkg/cluster/local"
 	"github.com/corebox-os/corebox/pkg/kubernetes/internal/plan"
@@ -36,16 +34,7 @@ func (r *round) withPermit(ctx context.Context, step plan.Step, run func(context
 		return nil
 	}
 	defer p.Return(ctx)
-	var renewer sync.WaitGroup
-	defer renewer.Wait()
-	running, cancel := context.WithCancel(ctx)
-	defer cancel()
-	renewer.Go(func() {
-		for clock.Sleep(running, time.Minute) {
-			p.Renew(running)
-		}
-	})
-	return run(ctx, step)
+	return p.During(ctx, func() error { return run(ctx, step) })
 }
 
 // postpone leaves out the step that was refused until its retry. It returns what the node waits for.
