@@ -153,7 +153,7 @@ func TestALongWaitIsAProblem(t *testing.T) {
 			n.Ask(context.Background(), permit.Update, false)
 		},
 		"returned":  func(n *node) { n.Return(permit.Update) },
-		"abandoned": func(*node) { time.Sleep(Lapse) },
+		"abandoned": func(*node) { time.Sleep(waitLapse) },
 	} {
 		onNode(t, func(t *testing.T, n *node) {
 			n.refusal = &permit.Refusal{Reason: "for the reboot of b"}

@@ -9,6 +9,7 @@ import (
 
 	"github.com/corebox-os/corebox/pkg/app/client/nodeapi"
 	"github.com/corebox-os/corebox/pkg/base/clock"
+	"github.com/corebox-os/corebox/pkg/base/lists"
 	"github.com/corebox-os/corebox/pkg/cluster/registry"
 	"github.com/corebox-os/corebox/pkg/control/rollout"
 	"github.com/corebox-os/corebox/pkg/control/runner"
@@ -158,14 +159,23 @@ func (p *pass) member(e registry.Entry) *member {
 			m.retryCanary(stored)
 		}
 	}
-	isWell := e.Status != nil && len(e.Status.Drain.By) == 0 && len(problemsOf(e.Status)) == 0
-	if isWell && stored.Standing != upgrades.Upgrading { // so a name that it lacks was removed
-		m.record.Services = nil
-	}
 	hasResponded := m.isSeen && m.seen.HasResponded()
 	m.record.IsLost = (stored.IsLost || stored.Standing == upgrades.Failed) && !hasResponded
-	m.record.Services = slices.Compact(slices.Sorted(slices.Values(slices.Concat(m.record.Services, p.shared[e.Name]))))
+	m.record.Services = p.namesToKeep(e, m.record)
 	return m
+}
+
+// namesToKeep returns the value of Record.Services. A name that a node without a problem lacks was removed, unless it has not
+// returned since the node's upgrade.
+func (p *pass) namesToKeep(e registry.Entry, r upgrades.Record) []string {
+	isWell := e.Status != nil && len(e.Status.Drain.By) == 0 && len(problemsOf(e.Status)) == 0
+	switch {
+	case !isWell, r.Standing == upgrades.Upgrading:
+		return slices.Compact(slices.Sorted(slices.Values(slices.Concat(r.Services, p.shared[e.Name]))))
+	case r.Standing == upgrades.Current:
+		return lists.Filter(r.Services, func(name string) bool { return !slices.Contains(p.view.Services[e.Name], name) })
+	}
+	return p.shared[e.Name]
 }
 
 // retryCanary keeps what a canary is judged by: the problems that it had before the release, and its standing unless it has rebooted.

@@ -16,6 +16,7 @@ import (
 	"github.com/corebox-os/corebox/pkg/app/node/follower"
 	"github.com/corebox-os/corebox/pkg/base/clock"
 	"github.com/corebox-os/corebox/pkg/base/drainer"
+	"github.com/corebox-os/corebox/pkg/base/tasks"
 	"github.com/corebox-os/corebox/pkg/cluster/keyspace"
 	"github.com/corebox-os/corebox/pkg/cluster/registry"
 	"github.com/corebox-os/corebox/pkg/cluster/storetest"
@@ -100,12 +101,8 @@ func (n *node) isMigrating() bool { return n.boot != nil && time.Now().Before(n.
 
 // touch has the node report again.
 func (n *node) touch() {
-	if n.boot == nil {
-		return
-	}
-	select {
-	case n.changed <- struct{}{}:
-	default:
+	if n.boot != nil {
+		tasks.Wake(n.changed)
 	}
 }
 

@@ -49,6 +49,14 @@ func (all scenarios) run(t *testing.T, size int) {
 
 func TestWhatStaysUp(t *testing.T) {
 	scenarios{
+		"nothing for an instance that was removed meanwhile": func(t *testing.T, f *fleet) {
+			f.set("de", servesWeb)
+			require.NoError(t, f.hand("2", "hold=e"))
+			require.Equal(t, "22221", f.after(aWhile))
+			f.set("d", func(n *node) { n.services = nil })
+			require.NoError(t, f.Remember(f.ctx, strategy("hold=")))
+			require.Equal(t, "22222", f.after(aWhile))
+		},
 		"the last instance, if the release has broken the other": func(t *testing.T, f *fleet) {
 			f.set("de", servesWeb)
 			f.set("d", func(n *node) { n.onBoot = func() { n.services = nil } })

@@ -26,6 +26,7 @@ import (
 	"github.com/corebox-os/corebox/pkg/fleet/driver"
 	"github.com/corebox-os/corebox/pkg/model/errcode"
 	"github.com/corebox-os/corebox/pkg/model/finding"
+	"github.com/corebox-os/corebox/pkg/model/permit"
 	"github.com/corebox-os/corebox/pkg/update/control"
 )
 
@@ -79,6 +80,7 @@ type fleet struct {
 	groups      map[string]rollout.Rollout
 	progress    map[string]rollout.Progress
 	revoked     map[string]time.Time
+	permits     map[string]permit.Record // in which the coordinator remembers the names in DNS
 	state       upgrades.State
 	bundles     map[string][]byte
 	keepErr     error
@@ -94,7 +96,7 @@ type fleet struct {
 func simulate(t *testing.T, size int, test func(*testing.T, *fleet)) {
 	synctest.Test(t, func(t *testing.T) {
 		ctx, stop := context.WithCancel(t.Context())
-		f := &fleet{t: t, ctx: ctx, user: upgrades.Caller{Name: "ann", ID: "id-of-ann", IsOperator: true}, state: upgrades.NewState(), bundles: map[string][]byte{}, changed: make(chan struct{}), check: func() {}}
+		f := &fleet{t: t, ctx: ctx, user: upgrades.Caller{Name: "ann", ID: "id-of-ann", IsOperator: true}, state: upgrades.NewState(), bundles: map[string][]byte{}, permits: map[string]permit.Record{}, changed: make(chan struct{}), check: func() {}}
 		defer f.tasks.Wait()
 		defer stop()
 		for range size {
@@ -202,6 +204,9 @@ func (f *fleet) View() (driver.View, <-chan struct{}) {
 		}
 		v.Nodes = append(v.Nodes, e)
 	}
+	v.Permits = maps.Clone(f.permits)
+	maps.Copy(v.Permits, v.Outdated(func(pools.Absence) time.Duration { return pools.MaxLag }))
+	f.permits = v.Permits
 	return v, f.changed
 }
 

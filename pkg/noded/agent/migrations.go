@@ -7,6 +7,7 @@ import (
 
 	"github.com/corebox-os/corebox/pkg/app/node/follower"
 	"github.com/corebox-os/corebox/pkg/base/clock"
+	"github.com/corebox-os/corebox/pkg/base/tasks"
 	"github.com/corebox-os/corebox/pkg/cluster/registry"
 )
 
@@ -38,10 +39,7 @@ func (m *migrationReports) around(machine follower.Machine) follower.Machine {
 	return func(ctx context.Context, request follower.Request) (follower.Reply, error) {
 		reply, err := machine(ctx, request)
 		if request.Resume && request.Reason != "" && m.look(ctx) {
-			select {
-			case m.found <- struct{}{}:
-			default:
-			}
+			tasks.Wake(m.found)
 		}
 		return reply, err
 	}
