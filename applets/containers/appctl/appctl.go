@@ -17,12 +17,13 @@ import (
 	"github.com/corebox-os/corebox/pkg/app/store/records"
 	"github.com/corebox-os/corebox/pkg/base/cli"
 	"github.com/corebox-os/corebox/pkg/base/cli/verb"
+	"github.com/corebox-os/corebox/pkg/model/project"
 )
 
 // verbs has the state that the verbs share during one call.
 type verbs struct {
 	*appverb.Command
-	project apps.Identity // known once a verb has begun
+	project project.Identity // known once a verb has begun
 	// reminder returns the command's last line, or "". It is nil until a verb has begun on a terminal.
 	reminder func(failure error) string
 }

@@ -11,6 +11,7 @@ import (
 
 	"github.com/corebox-os/corebox/applets/internal/appverb"
 	"github.com/corebox-os/corebox/pkg/app/client/apps"
+	"github.com/corebox-os/corebox/pkg/app/client/appstatus"
 	"github.com/corebox-os/corebox/pkg/base/cli"
 	"github.com/corebox-os/corebox/pkg/control/rollout"
 	"github.com/corebox-os/corebox/pkg/model/project"
@@ -27,15 +28,15 @@ func withOptions(t *testing.T, verb, options string, use func(*verbs, *ucli.Cont
 }
 
 func TestWhichLeftoversAreKept(t *testing.T) {
-	external, displaced := apps.Data{Stored: project.Stored{External: true}}, apps.Data{Stored: project.Stored{Displaced: true}}
-	require.Empty(t, whyKept(apps.Data{}, false))
+	external, displaced := appstatus.Data{Stored: project.Stored{External: true}}, appstatus.Data{Stored: project.Stored{Displaced: true}}
+	require.Empty(t, whyKept(appstatus.Data{}, false))
 	require.NotEmpty(t, whyKept(external, true))
 	require.NotEmpty(t, whyKept(displaced, false))
 	require.Empty(t, whyKept(displaced, true))
 }
 
 func TestNoLeftoverIsDeletedWhileItsApplicationMayNeedIt(t *testing.T) {
-	doomed := []apps.Data{{Stored: project.Stored{Group: "shop"}}}
+	doomed := []appstatus.Data{{Stored: project.Stored{Group: "shop"}}}
 	check := func(edit func(*rollout.Status)) error {
 		s := rollout.Status{Name: "shop", Members: []rollout.Member{{Standing: rollout.Current}}}
 		s.Phase = rollout.Done

@@ -17,7 +17,9 @@ import (
 	"github.com/corebox-os/corebox/applets/internal/ctl"
 	"github.com/corebox-os/corebox/applets/internal/repeated"
 	"github.com/corebox-os/corebox/pkg/app/client/apps"
+	"github.com/corebox-os/corebox/pkg/app/client/plan"
 	"github.com/corebox-os/corebox/pkg/base/cli"
+	"github.com/corebox-os/corebox/pkg/base/lists"
 	"github.com/corebox-os/corebox/pkg/base/quote"
 )
 
@@ -186,10 +188,7 @@ func showApart[T interface{ Row() []string }](a *verbs, ctx *ucli.Context, all [
 	if len(all) == 0 {
 		return nil
 	}
-	rows := [][]string{headings}
-	for _, one := range all {
-		rows = append(rows, one.Row())
-	}
+	rows := append([][]string{headings}, lists.Map(all, T.Row)...)
 	a.Sayf("")
 	defer a.Sayf("")
 	return ctl.PrintRows(a.Out, ctx, all, rows)
@@ -231,7 +230,7 @@ func (a *verbs) setBackups(ctx *ucli.Context, client *apps.Client, i apps.Backup
 		if ctx.Bool("no-backup") {
 			break
 		}
-		err := a.DoWith(ctx.Context, client, apps.Intent{Verb: apps.BackUp, Application: name, Services: services[name]})
+		err := a.DoWith(ctx.Context, client, plan.Intent{Verb: plan.BackUp, Application: name, Services: services[name]})
 		if errors.Is(err, appverb.ErrInterrupted) {
 			return err
 		}

@@ -13,8 +13,11 @@ import (
 	"github.com/corebox-os/corebox/applets/internal/appverb"
 	"github.com/corebox-os/corebox/applets/internal/ctl"
 	"github.com/corebox-os/corebox/pkg/app/client/apps"
+	"github.com/corebox-os/corebox/pkg/app/client/appstatus"
+	"github.com/corebox-os/corebox/pkg/app/client/plan"
 	"github.com/corebox-os/corebox/pkg/app/store/records"
 	"github.com/corebox-os/corebox/pkg/base/cli"
+	"github.com/corebox-os/corebox/pkg/model/project"
 )
 
 func (a *verbs) changeCommands() []*ucli.Command {
@@ -32,13 +35,13 @@ func (a *verbs) changeCommands() []*ucli.Command {
 		Action: ctl.Counted(1, 2, a.rollBack),
 	}, {
 		Name: "stop", ArgsUsage: "[SERVICE...]", Usage: "Stop services until the next start or deploy", Description: "appctl stop",
-		Flags: appverb.ChangeFlags(), Action: a.Action(apps.Stop),
+		Flags: appverb.ChangeFlags(), Action: a.Action(plan.Stop),
 	}, {
 		Name: "start", ArgsUsage: "[SERVICE...]", Usage: "Start services that do not run", Description: "appctl start",
-		Flags: appverb.ChangeFlags(), Action: a.Action(apps.Start),
+		Flags: appverb.ChangeFlags(), Action: a.Action(plan.Start),
 	}, {
 		Name: "restart", ArgsUsage: "[SERVICE...]", Usage: "Restart services, on one node after the other", Description: "appctl restart web",
-		Flags: append(appverb.ChangeFlags(), ctl.TimeoutFlag(5*time.Minute)), Action: a.Action(apps.Restart),
+		Flags: append(appverb.ChangeFlags(), ctl.TimeoutFlag(5*time.Minute)), Action: a.Action(plan.Restart),
 	}, {
 		Name: "scale", ArgsUsage: "SERVICE=NUMBER...", Usage: "Set the number of containers on each node, until the next deploy", Description: "appctl scale web=3",
 		Flags: appverb.ChangeFlags(), Action: a.scale,
@@ -56,7 +59,7 @@ func (a *verbs) requireFiles() error {
 }
 
 func (a *verbs) deploy(ctx *ucli.Context) error {
-	i, err := a.Intent(ctx, apps.Deploy)
+	i, err := a.Intent(ctx, plan.Deploy)
 	if err := cmp.Or(err, a.requireFiles()); err != nil {
 		return err
 	}
@@ -68,11 +71,11 @@ func (a *verbs) rollBack(ctx *ucli.Context) error {
 	if ctx.NArg() == 2 && (ctx.IsSet("to") || ctx.Set("to", ctx.Args().Get(1)) != nil) {
 		return cli.Usagef("name one revision by its number; 'appctl history' lists them")
 	}
-	return a.Action(apps.Rollback)(ctl.WithOperands(ctx, ctx.Args().First()))
+	return a.Action(plan.Rollback)(ctl.WithOperands(ctx, ctx.Args().First()))
 }
 
 func (a *verbs) scale(ctx *ucli.Context) error {
-	i, err := a.Intent(ctx, apps.Scale)
+	i, err := a.Intent(ctx, plan.Scale)
 	if err := cmp.Or(err, ctl.WantOperands(ctx, 2, max(2, ctx.NArg()))); err != nil {
 		return err
 	}
@@ -80,8 +83,8 @@ func (a *verbs) scale(ctx *ucli.Context) error {
 	for _, operand := range ctx.Args().Tail() {
 		name, digits, _ := strings.Cut(operand, "=")
 		number, err := strconv.Atoi(digits)
-		if _, isRepeated := i.Replicas[name]; err != nil || isRepeated || number < 0 || number > apps.MaxReplicas {
-			return cli.Usagef("cannot use %q: give each service once, as SERVICE=NUMBER with 0 to %d", operand, apps.MaxReplicas)
+		if _, isRepeated := i.Replicas[name]; err != nil || isRepeated || number < 0 || number > project.MaxReplicas {
+			return cli.Usagef("cannot use %q: give each service once, as SERVICE=NUMBER with 0 to %d", operand, project.MaxReplicas)
 		}
 		i.Replicas[name] = number
 	}
@@ -90,12 +93,12 @@ func (a *verbs) scale(ctx *ucli.Context) error {
 
 // remove also says what stays, with its size.
 func (a *verbs) remove(ctx *ucli.Context) error {
-	i, err := a.Intent(ctx, apps.Remove)
+	i, err := a.Intent(ctx, plan.Remove)
 	if err != nil {
 		return err
 	}
 	return a.WithClient(ctx, func(client *apps.Client) error {
-		before, _ := client.Status(ctx.Context, i.Application, apps.Sized) // the plan names the data too
+		before, _ := client.Status(ctx.Context, i.Application, appstatus.Sized) // the plan names the data too
 		err := a.DoWith(ctx.Context, client, i)
 		if errors.Is(err, records.UnknownError(i.Application)) {
 			return a.giveUp(ctx, client, i, err)
@@ -112,7 +115,7 @@ func (a *verbs) remove(ctx *ucli.Context) error {
 }
 
 // giveUp is for an application that the cluster does not have. A recovery may still wait for it.
-func (a *verbs) giveUp(ctx *ucli.Context, client *apps.Client, i apps.Intent, unknown error) error {
+func (a *verbs) giveUp(ctx *ucli.Context, client *apps.Client, i plan.Intent, unknown error) error {
 	wasPending, err := client.GiveUp(ctx.Context, i)
 	if err != nil || !wasPending {
 		return cmp.Or(err, unknown)
@@ -126,10 +129,10 @@ func (a *verbs) dataCommands() []*ucli.Command {
 	pull := &ucli.BoolFlag{Name: "pull", Usage: "with --deploy: resolve all tags again, also for services that have data"}
 	return []*ucli.Command{{
 		Name: "move", ArgsUsage: "[SERVICE...]", Usage: "Move the application, or some services, with the data to another node", Description: "appctl move --to node2",
-		Flags: appverb.ChangeFlags("to", "share-data", "split-data", "empty-volumes"), Action: a.Action(apps.Move),
+		Flags: appverb.ChangeFlags("to", "share-data", "split-data", "empty-volumes"), Action: a.Action(plan.Move),
 	}, {
 		Name: "backup", ArgsUsage: "[SERVICE...]", Usage: "Back up the data now", Description: "appctl backup",
-		Flags: appverb.ChangeFlags("accept-size", "repair"), Action: a.Action(apps.BackUp),
+		Flags: appverb.ChangeFlags("accept-size", "repair"), Action: a.Action(plan.BackUp),
 	}, {
 		Name: "snapshots", ArgsUsage: "[SERVICE...]", Usage: "List the backups", Description: "appctl snapshots db",
 		Flags: append(appverb.Flags("profile"), ctl.BuildOnFlag(), ctl.FormatFlag()), Action: a.withProjectIfGone(a.Snapshots),
@@ -141,7 +144,7 @@ func (a *verbs) dataCommands() []*ucli.Command {
 }
 
 // withProjectIfGone reads the project's files only with --deploy, or if the cluster does not have the application, as after its loss.
-func (a *verbs) withProjectIfGone(action func(*ucli.Context, apps.Intent) error) ucli.ActionFunc {
+func (a *verbs) withProjectIfGone(action func(*ucli.Context, plan.Intent) error) ucli.ActionFunc {
 	return func(ctx *ucli.Context) error {
 		if err := ctl.Exclusive(ctx, "deploy", "undo", "data-only"); err != nil {
 			return err
@@ -149,7 +152,7 @@ func (a *verbs) withProjectIfGone(action func(*ucli.Context, apps.Intent) error)
 		if ctx.Bool("pull") && !ctx.Bool("deploy") {
 			return cli.Usagef("--pull goes with --deploy")
 		}
-		i, err := a.Intent(ctx, apps.Restore)
+		i, err := a.Intent(ctx, plan.Restore)
 		if err == nil && ctx.Bool("deploy") {
 			err = a.requireFiles()
 		}

@@ -10,7 +10,8 @@ import (
 	"github.com/stretchr/testify/require"
 	ucli "github.com/urfave/cli/v2"
 
-	"github.com/corebox-os/corebox/pkg/app/client/apps"
+	"github.com/corebox-os/corebox/pkg/app/client/appstatus"
+	"github.com/corebox-os/corebox/pkg/app/client/plan"
 	"github.com/corebox-os/corebox/pkg/base/cli"
 	"github.com/corebox-os/corebox/pkg/model/project"
 )
@@ -23,7 +24,7 @@ type consentReader func(*verbs, *ucli.Context) (yes, isDryRun bool, err error)
 func TestEveryVerbThatChangesSomethingPassesItsConsentOn(t *testing.T) {
 	// The verbs about data read their options as Stop does, but then need credentials.
 	ofIntent := func(a *verbs, ctx *ucli.Context) (bool, bool, error) {
-		i, err := a.Intent(ctx, apps.Stop)
+		i, err := a.Intent(ctx, plan.Stop)
 		return i.Yes, i.DryRun, err
 	}
 	ofProxy := func(_ *verbs, ctx *ucli.Context) (bool, bool, error) {
@@ -95,7 +96,7 @@ func TestLeftoversAreDeletedOnlyWithConsent(t *testing.T) {
 			if c.answer != "" {
 				a.In = terminalWith(t, c.answer)
 			}
-			found := []apps.Data{{}, {Stored: project.Stored{Displaced: true}}, {Stored: project.Stored{External: true}}}
+			found := []appstatus.Data{{}, {Stored: project.Stored{Displaced: true}}, {Stored: project.Stored{External: true}}}
 			doomed, err := a.chooseDoomed(ctx, found)
 			require.Len(t, doomed, c.deleted, "%+v", c)
 			if c.failure == "" {

@@ -12,8 +12,11 @@ import (
 	"github.com/corebox-os/corebox/applets/internal/appverb"
 	"github.com/corebox-os/corebox/applets/internal/ctl"
 	"github.com/corebox-os/corebox/pkg/app/client/apps"
+	"github.com/corebox-os/corebox/pkg/app/client/appstatus"
+	"github.com/corebox-os/corebox/pkg/app/client/plan"
 	"github.com/corebox-os/corebox/pkg/base/cli"
 	"github.com/corebox-os/corebox/pkg/control/rollout"
+	"github.com/corebox-os/corebox/pkg/model/project"
 )
 
 func (a *verbs) httpsCommand() *ucli.Command {
@@ -36,7 +39,7 @@ func (a *verbs) https(ctx *ucli.Context) error {
 		return err
 	}
 	return a.WithClient(ctx, func(client *apps.Client) error {
-		if i.Proxy != (apps.Intent{}).Proxy {
+		if i.Proxy != (plan.Intent{}).Proxy {
 			if err := a.DoWith(ctx.Context, client, i); err != nil || i.DryRun {
 				return err
 			}
@@ -45,8 +48,8 @@ func (a *verbs) https(ctx *ucli.Context) error {
 	})
 }
 
-func proxyIntent(ctx *ucli.Context) (i apps.Intent, err error) {
-	i = apps.Intent{Verb: apps.SetProxy, Application: apps.ProxyApplication, DryRun: ctx.Bool("dry-run"), Yes: ctx.Bool("yes")}
+func proxyIntent(ctx *ucli.Context) (i plan.Intent, err error) {
+	i = plan.Intent{Verb: plan.SetProxy, Application: project.ProxyGroup, DryRun: ctx.Bool("dry-run"), Yes: ctx.Bool("yes")}
 	i.Proxy.Node, i.Proxy.Image, i.Proxy.Directory = ctx.String("node"), ctx.String("image"), ctx.String("acme-server")
 	for _, name := range []string{"node", "image", "acme-server"} {
 		if ctx.IsSet(name) && ctx.String(name) == "" {
@@ -90,7 +93,7 @@ func (a *verbs) showProxy(ctx *ucli.Context, client *apps.Client) error {
 	if err != nil {
 		return err
 	}
-	all, err := client.List(ctx.Context, "", apps.Public)
+	all, err := client.List(ctx.Context, "", appstatus.Public)
 	if err != nil {
 		return err
 	}

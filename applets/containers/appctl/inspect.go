@@ -12,7 +12,10 @@ import (
 	"github.com/corebox-os/corebox/applets/internal/appverb"
 	"github.com/corebox-os/corebox/applets/internal/ctl"
 	"github.com/corebox-os/corebox/pkg/app/client/apps"
+	"github.com/corebox-os/corebox/pkg/app/client/appstatus"
+	"github.com/corebox-os/corebox/pkg/app/client/plan"
 	"github.com/corebox-os/corebox/pkg/base/cli"
+	"github.com/corebox-os/corebox/pkg/box/rehearsal"
 )
 
 func (a *verbs) inspectCommands() []*ucli.Command {
@@ -41,18 +44,18 @@ func (a *verbs) inspectCommands() []*ucli.Command {
 		Action: a.inService,
 	}, {
 		Name: "run-job", ArgsUsage: "SERVICE", Usage: "Run a service that has a schedule now", Description: "appctl run-job report",
-		Flags: appverb.ChangeFlags(), Action: a.Action(apps.RunJob),
+		Flags: appverb.ChangeFlags(), Action: a.Action(plan.RunJob),
 	}}
 }
 
 func (a *verbs) list(ctx *ucli.Context) error {
 	return a.WithClient(ctx, func(client *apps.Client) error {
-		all, err := client.List(ctx.Context, ctx.Args().First(), apps.Brief)
+		all, err := client.List(ctx.Context, ctx.Args().First(), appstatus.Brief)
 		if err != nil {
 			return err
 		}
 		if len(all) > 0 && all[0].IsRehearsal {
-			a.Warnf("%s", apps.RehearsalNotice)
+			a.Warnf("%s", rehearsal.Notice)
 		}
 		rows := [][]string{{"NAME", "STATE", "REVISION", "SERVICES", "NODES", "URL"}}
 		for _, app := range all {
@@ -63,7 +66,7 @@ func (a *verbs) list(ctx *ucli.Context) error {
 	})
 }
 
-func (a *verbs) read(ctx *ucli.Context, depth apps.Depth) (app apps.Application, err error) {
+func (a *verbs) read(ctx *ucli.Context, depth appstatus.Depth) (app appstatus.Application, err error) {
 	err = a.WithClient(ctx, func(client *apps.Client) (err error) {
 		app, err = client.Status(ctx.Context, ctx.Args().First(), depth)
 		return err
@@ -72,7 +75,7 @@ func (a *verbs) read(ctx *ucli.Context, depth apps.Depth) (app apps.Application,
 }
 
 func (a *verbs) status(ctx *ucli.Context) error {
-	app, err := a.read(ctx, apps.Full)
+	app, err := a.read(ctx, appstatus.Full)
 	if err != nil {
 		return err
 	}
@@ -119,7 +122,7 @@ func (a *verbs) logs(ctx *ucli.Context) error {
 		return err
 	}
 	query.Project, query.Services = ctx.Args().First(), ctx.Args().Tail()
-	app, err := a.read(ctx, apps.Public)
+	app, err := a.read(ctx, appstatus.Public)
 	if err != nil {
 		return err
 	}

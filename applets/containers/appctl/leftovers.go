@@ -12,8 +12,9 @@ import (
 
 	"github.com/corebox-os/corebox/applets/internal/appverb"
 	"github.com/corebox-os/corebox/applets/internal/ctl"
-	"github.com/corebox-os/corebox/pkg/app/client/apps"
+	"github.com/corebox-os/corebox/pkg/app/client/appstatus"
 	"github.com/corebox-os/corebox/pkg/app/client/nodeapi"
+	"github.com/corebox-os/corebox/pkg/app/client/plan"
 	"github.com/corebox-os/corebox/pkg/app/store/records"
 	"github.com/corebox-os/corebox/pkg/cluster/registry"
 	"github.com/corebox-os/corebox/pkg/control/rollout"
@@ -41,19 +42,19 @@ func (a *verbs) leftovers(ctx *ucli.Context) error {
 	if err != nil {
 		return err
 	}
-	found, ends := []apps.Data{}, ctl.Tally{Call: a.Call}
+	found, ends := []appstatus.Data{}, ctl.Tally{Call: a.Call}
 	for _, r := range nodeapi.AllData.Ask(ctx.Context, transport, nodes, ctx.Duration("timeout"), nodeapi.None{}) {
 		ends.End(r.Node, r.Err)
 		for _, s := range r.Values {
 			if s.Leftover && (ctx.Bool("all") || s.Group == ctx.Args().First()) {
-				found = append(found, apps.Data{Node: r.Node, Stored: s})
+				found = append(found, appstatus.Data{Node: r.Node, Stored: s})
 			}
 		}
 	}
 	if err := ctl.WithStore(ctx, func(store *clientv3.Client) error { return markLeftBehind(ctx, store, found) }); err != nil {
 		return err
 	}
-	slices.SortStableFunc(found, func(x, y apps.Data) int {
+	slices.SortStableFunc(found, func(x, y appstatus.Data) int {
 		return cmp.Or(cmp.Compare(x.Group, y.Group), cmp.Compare(x.Node, y.Node))
 	})
 	rows := [][]string{{"APPLICATION", "NODE", "DATA", "SIZE", "NOTE"}}
@@ -81,16 +82,16 @@ func (a *verbs) leftovers(ctx *ucli.Context) error {
 }
 
 // chooseDoomed returns the leftovers that the operator has asked to delete, and has consented to lose.
-func (a *verbs) chooseDoomed(ctx *ucli.Context, found []apps.Data) ([]apps.Data, error) {
+func (a *verbs) chooseDoomed(ctx *ucli.Context, found []appstatus.Data) ([]appstatus.Data, error) {
 	if !ctx.Bool("delete") {
 		return nil, nil
 	}
-	found = slices.DeleteFunc(found, func(d apps.Data) bool { return whyKept(d, ctx.Bool("copies")) != "" })
+	found = slices.DeleteFunc(found, func(d appstatus.Data) bool { return whyKept(d, ctx.Bool("copies")) != "" })
 	if len(found) == 0 {
 		a.Sayf("nothing to delete")
 		return nil, nil
 	}
-	deletion := apps.LeftoverDeletion{Count: len(found), Yes: ctx.Bool("yes")}
+	deletion := plan.LeftoverDeletion{Count: len(found), Yes: ctx.Bool("yes")}
 	if ctx.Bool("dry-run") {
 		a.Sayf("risk: %s", deletion.Risk())
 		return nil, nil
@@ -102,7 +103,7 @@ func (a *verbs) chooseDoomed(ctx *ucli.Context, found []apps.Data) ([]apps.Data,
 }
 
 // markLeftBehind adds what no node knows of its own leftovers.
-func markLeftBehind(ctx *ucli.Context, store *clientv3.Client, leftovers []apps.Data) error {
+func markLeftBehind(ctx *ucli.Context, store *clientv3.Client, leftovers []appstatus.Data) error {
 	list := records.List
 	if ctx.Bool("delete") {
 		list = records.ListCurrent
@@ -115,7 +116,7 @@ func markLeftBehind(ctx *ucli.Context, store *clientv3.Client, leftovers []apps.
 }
 
 // whyKept returns "" for a leftover that --delete takes.
-func whyKept(d apps.Data, takesCopies bool) string {
+func whyKept(d appstatus.Data, takesCopies bool) string {
 	switch {
 	case d.External:
 		return "--delete leaves it; it is at " + d.Path
@@ -126,9 +127,9 @@ func whyKept(d apps.Data, takesCopies bool) string {
 }
 
 // checkAtRest refuses while a node's copy may be the only good one, as when its service has lost its labels.
-func checkAtRest(statuses []rollout.Status, doomed []apps.Data) error {
+func checkAtRest(statuses []rollout.Status, doomed []appstatus.Data) error {
 	for _, s := range statuses {
-		isConcerned := slices.ContainsFunc(doomed, func(d apps.Data) bool { return d.Group == s.Name })
+		isConcerned := slices.ContainsFunc(doomed, func(d appstatus.Data) bool { return d.Group == s.Name })
 		lacksNode := slices.ContainsFunc(s.Members, func(m rollout.Member) bool { return m.Down || m.Standing != rollout.Current })
 		isFinished := s.Phase == rollout.Done || s.Phase == rollout.Reverted
 		if isConcerned && (!isFinished || lacksNode || s.Problem != "") {
@@ -138,7 +139,7 @@ func checkAtRest(statuses []rollout.Status, doomed []apps.Data) error {
 	return nil
 }
 
-func (a *verbs) deleteLeftovers(ctx *ucli.Context, transport nodeapi.HTTP, nodes []registry.Node, doomed []apps.Data) error {
+func (a *verbs) deleteLeftovers(ctx *ucli.Context, transport nodeapi.HTTP, nodes []registry.Node, doomed []appstatus.Data) error {
 	for len(doomed) > 0 {
 		first := doomed[0]
 		var paths []string

@@ -7,7 +7,7 @@ import (
 	ucli "github.com/urfave/cli/v2"
 
 	"github.com/corebox-os/corebox/applets/internal/ctl"
-	"github.com/corebox-os/corebox/pkg/app/client/apps"
+	"github.com/corebox-os/corebox/pkg/app/client/appstatus"
 	"github.com/corebox-os/corebox/pkg/app/client/nodeapi"
 	"github.com/corebox-os/corebox/pkg/cluster/registry"
 )
@@ -17,7 +17,7 @@ const searchTimeout = 3 * time.Second
 
 // nodesWithLogs returns the nodes to ask for some services, or for all. A service that is named may have been
 // removed, or may have moved, so the node that has its logs is searched among all.
-func nodesWithLogs(ctx *ucli.Context, app apps.Application, services []string) ([]registry.Node, error) {
+func nodesWithLogs(ctx *ucli.Context, app appstatus.Application, services []string) ([]registry.Node, error) {
 	nodes, err := app.NodesWithLogs(nil)
 	if err != nil {
 		return nil, err

@@ -12,6 +12,7 @@ import (
 	"github.com/corebox-os/corebox/applets/internal/ctl"
 	"github.com/corebox-os/corebox/applets/internal/repeated"
 	"github.com/corebox-os/corebox/pkg/app/client/apps"
+	"github.com/corebox-os/corebox/pkg/app/client/catalog"
 	"github.com/corebox-os/corebox/pkg/base/cli"
 	"github.com/corebox-os/corebox/pkg/base/quote"
 	"github.com/corebox-os/corebox/pkg/cluster/registry"
@@ -40,7 +41,7 @@ func (a *verbs) inProject(action ucli.ActionFunc) ucli.ActionFunc {
 		if ctx.Command.Name == "logs" && ctx.Bool("follow") && slices.ContainsFunc(ctx.Args().Slice(), isYAML) {
 			return cli.Usagef("after logs, -f means --follow; name a Compose file with --file")
 		}
-		a.project, err = apps.Identify(ctx.Context, a.projectFiles(ctx))
+		a.project, err = catalog.Identify(ctx.Context, a.projectFiles(ctx))
 		if err != nil && ctx.Command.Name != "deploy" { // the file may name another cluster
 			return fmt.Errorf("%w; outside the project's directory, 'appctl -p NAME %s' needs no file", err, ctx.Command.Name)
 		}

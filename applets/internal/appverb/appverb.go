@@ -22,7 +22,9 @@ import (
 	"github.com/corebox-os/corebox/applets/internal/repeated"
 	"github.com/corebox-os/corebox/pkg/app/client/apps"
 	"github.com/corebox-os/corebox/pkg/app/client/nodeapi"
+	"github.com/corebox-os/corebox/pkg/app/client/plan"
 	"github.com/corebox-os/corebox/pkg/base/cli"
+	"github.com/corebox-os/corebox/pkg/base/lists"
 	"github.com/corebox-os/corebox/pkg/base/progress"
 )
 
@@ -125,7 +127,7 @@ func (c *Command) WithClient(ctx *ucli.Context, use func(*apps.Client) error) er
 }
 
 // Action returns the action of a verb whose options say all about its intent.
-func (c *Command) Action(verb apps.Verb) ucli.ActionFunc {
+func (c *Command) Action(verb plan.Verb) ucli.ActionFunc {
 	return func(ctx *ucli.Context) error {
 		i, err := c.Intent(ctx, verb)
 		if err != nil {
@@ -136,7 +138,7 @@ func (c *Command) Action(verb apps.Verb) ucli.ActionFunc {
 }
 
 // Do takes an intent the whole way: it plans, asks, runs and judges.
-func (c *Command) Do(ctx *ucli.Context, i apps.Intent) error {
+func (c *Command) Do(ctx *ucli.Context, i plan.Intent) error {
 	return c.WithClient(ctx, func(client *apps.Client) error { return c.DoWith(ctx.Context, client, i) })
 }
 
@@ -145,7 +147,7 @@ var ErrInterrupted = errors.New("interrupted")
 
 // DoWith is Do for a command that has several intents. An interrupt ends a claim, so that a service which was stopped
 // for a move starts again at once.
-func (c *Command) DoWith(ctx context.Context, client *apps.Client, i apps.Intent) error {
+func (c *Command) DoWith(ctx context.Context, client *apps.Client, i plan.Intent) error {
 	change, err := client.Propose(ctx, i)
 	if err != nil {
 		return err
@@ -154,16 +156,15 @@ func (c *Command) DoWith(ctx context.Context, client *apps.Client, i apps.Intent
 	defer release()
 	context.AfterFunc(interruptible, release) // so that a second interrupt ends the command at once
 	err = client.Run(interruptible, change)
-	if err != nil && interruptible.Err() != nil && i.Verb == apps.BackUp {
+	switch {
+	case err == nil, interruptible.Err() == nil:
+		return err
+	case i.Verb == plan.BackUp:
 		return fmt.Errorf("%w; %s shows which snapshots were completed", ErrInterrupted, c.Words.Quote("snapshots", change.Application))
-	}
-	if err != nil && interruptible.Err() != nil && i.MoveIn.Host != "" { // the error says where the site runs
+	case i.MoveIn.Host != "": // the error says where the site runs
 		return fmt.Errorf("%w: %w", ErrInterrupted, err)
 	}
-	if err != nil && interruptible.Err() != nil {
-		return fmt.Errorf("%w; if a revision was stored, it is still rolled out, and %s shows how it ends", ErrInterrupted, c.Words.Quote("status", change.Application))
-	}
-	return err
+	return fmt.Errorf("%w; if a revision was stored, it is still rolled out, and %s shows how it ends", ErrInterrupted, c.Words.Quote("status", change.Application))
 }
 
 // An unprintable is an error whose text may come from nodes and containers.
@@ -180,8 +181,5 @@ func (e unprintable) Unwrap() error { return e.error }
 
 func (e unprintable) Error() string {
 	lines := strings.Split(e.error.Error(), "\n")
-	for i, line := range lines {
-		lines[i] = ctl.OneLine(line)
-	}
-	return strings.Join(lines, "\n")
+	return strings.Join(lists.Map(lines, ctl.OneLine), "\n")
 }

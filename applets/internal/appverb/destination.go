@@ -21,16 +21,13 @@ type AccessOptions struct{ SSHKey, Image string }
 
 // Flags returns the options.
 func (o AccessOptions) Flags() []ucli.Flag {
-	list := func(name, usage string) ucli.Flag {
-		return &ucli.GenericFlag{Name: name, Value: new(repeated.Values), Usage: usage}
-	}
 	return []ucli.Flag{
 		&ucli.StringFlag{Name: "password-file", Usage: "read the password from the first line of `FILE` (default: $RESTIC_PASSWORD, or ask)"},
-		list("env", "give restic a variable, as `NAME=VALUE`, or as NAME to take this shell's; may be repeated"),
+		listFlag("env", "give restic a variable, as `NAME=VALUE`, or as NAME to take this shell's; may be repeated"),
 		&ucli.StringFlag{Name: o.SSHKey, Usage: "the private key for SFTP, in `FILE`"},
 		&ucli.StringFlag{Name: "known-hosts", Usage: "the `FILE` with what ssh-keyscan prints for that server"},
 		&ucli.StringFlag{Name: "ca-cert", Usage: "trust the CA in `FILE` for the connection to the destination"},
-		list("add-file", "give restic's container a file, as `PATH=FILE`; may be repeated"),
+		listFlag("add-file", "give restic's container a file, as `PATH=FILE`; may be repeated"),
 		&ucli.StringFlag{Name: o.Image, Usage: "an `IMAGE` that has restic"},
 	}
 }

@@ -15,12 +15,13 @@ import (
 	"github.com/corebox-os/corebox/pkg/app/backup/transfer"
 	"github.com/corebox-os/corebox/pkg/app/client/apps"
 	"github.com/corebox-os/corebox/pkg/app/client/facts"
+	"github.com/corebox-os/corebox/pkg/app/client/plan"
 	"github.com/corebox-os/corebox/pkg/base/size"
 	"github.com/corebox-os/corebox/pkg/control/rollout"
 )
 
 // Snapshots lists those that a restore with an intent could choose from.
-func (c *Command) Snapshots(ctx *ucli.Context, i apps.Intent) error {
+func (c *Command) Snapshots(ctx *ucli.Context, i plan.Intent) error {
 	var all []facts.Snapshot
 	err := c.WithClient(ctx, func(client *apps.Client) (err error) {
 		all, err = client.Snapshots(ctx.Context, i)

@@ -5,13 +5,13 @@ import (
 
 	ucli "github.com/urfave/cli/v2"
 
-	"github.com/corebox-os/corebox/pkg/app/client/apps"
+	"github.com/corebox-os/corebox/pkg/app/client/plan"
 	"github.com/corebox-os/corebox/pkg/base/cli"
 	"github.com/corebox-os/corebox/pkg/base/openssh"
 )
 
 // takeOldHost reads --adopt ssh://[USER@]HOST[:PORT][/PROJECT], and --rehearse.
-func takeOldHost(ctx *ucli.Context, i *apps.Intent) error {
+func takeOldHost(ctx *ucli.Context, i *plan.Intent) error {
 	address, isRemote := strings.CutPrefix(i.Overrides.Adopt, "ssh://")
 	if !isRemote && ctx.Bool("rehearse") {
 		return cli.Usagef("--rehearse goes with --adopt ssh://HOST")

@@ -8,7 +8,7 @@ import (
 
 	"github.com/corebox-os/corebox/applets/internal/ctl"
 	"github.com/corebox-os/corebox/applets/internal/repeated"
-	"github.com/corebox-os/corebox/pkg/app/client/apps"
+	"github.com/corebox-os/corebox/pkg/app/client/plan"
 	"github.com/corebox-os/corebox/pkg/base/cli"
 	"github.com/corebox-os/corebox/pkg/base/lists"
 	"github.com/corebox-os/corebox/pkg/cluster/registry"
@@ -28,7 +28,13 @@ func RolloutOptions() []string {
 
 // Flags returns options by their names. Intent reads each of them.
 func Flags(names ...string) (flags []ucli.Flag) {
-	return lists.Map(names, flagNamed)
+	all := newFlags()
+	return lists.Map(names, func(name string) ucli.Flag {
+		if all[name] == nil {
+			panic("no option is named " + name)
+		}
+		return all[name]
+	})
 }
 
 // ChangeFlags is Flags for a verb that changes something. It adds --dry-run and --yes.
@@ -36,94 +42,56 @@ func ChangeFlags(names ...string) []ucli.Flag {
 	return Flags(append([]string{"dry-run", "yes"}, names...)...)
 }
 
-func flagNamed(name string) ucli.Flag {
-	list := func(usage string) ucli.Flag {
-		return &ucli.GenericFlag{Name: name, Value: new(repeated.Values), Usage: usage}
+// listFlag returns an option that may be repeated.
+func listFlag(name, usage string) ucli.Flag {
+	return &ucli.GenericFlag{Name: name, Value: new(repeated.Values), Usage: usage}
+}
+
+// newFlags returns all options that Flags knows. Each has its own value, so no two verbs may share one.
+func newFlags() map[string]ucli.Flag {
+	return map[string]ucli.Flag{
+		"dry-run":   &ucli.BoolFlag{Name: "dry-run", Usage: "only print the plan, with its risks"},
+		"yes":       &ucli.BoolFlag{Name: "yes", Aliases: []string{"y"}, Usage: "do not ask; a script needs it where the command would take something away, or cannot undo a step"},
+		"no-wait":   &ucli.BoolFlag{Name: "no-wait", Usage: "return when the rollout has begun"},
+		"no-backup": &ucli.BoolFlag{Name: "no-backup", Usage: "take no backup before a change that can migrate data"},
+		// This is apart from --yes, which every scripted deploy with a migration has.
+		"change-env-file":   &ucli.BoolFlag{Name: "change-env-file", Usage: "accept another x-corebox.env-file than at the last deploy"},
+		"env-file":          listFlag("env-file", "read Compose's variables from `FILE`; may be repeated (default: .env)"),
+		"profile":           listFlag("profile", "enable the Compose services of a `PROFILE`; may be repeated"),
+		"file":              &ucli.GenericFlag{Name: "file", Aliases: []string{"f"}, Value: new(repeated.Values), Usage: "the config: a Compose, Butane, Ignition or cloud-config `FILE`, a directory with a Compose file or Quadlet files, or - for standard input; repeat it for Compose's override files; without it, the other options change the config in effect"},
+		"files-dir":         &ucli.GenericFlag{Name: "files-dir", Aliases: []string{"d"}, Value: new(ctl.OnePath), Usage: "read Butane's local files, or Compose's relative paths, from `DIR` (default: the config's directory)"},
+		"empty-volumes":     listFlag("empty-volumes", "let a Compose `SERVICE` start without its data, on another node or with other mounts; may be repeated"),
+		"replace-files":     listFlag("replace-files", "overwrite what a Compose `SERVICE` has written with the project's files; may be repeated"),
+		"keep-files":        listFlag("keep-files", "keep what a Compose `SERVICE` has written, although the project's files differ; may be repeated"),
+		"share-data":        listFlag("share-data", "let a Compose `SERVICE` write to data that another container writes; may be repeated"),
+		"split-data":        listFlag("split-data", "separate a Compose `SERVICE` from others that read or write its data; may be repeated"),
+		"downgrade":         listFlag("downgrade", "start a Compose `SERVICE`'s earlier image on data that a later one has written; may be repeated"),
+		"adopt":             &ucli.StringFlag{Name: "adopt", Usage: "take over the data of a `PROJECT` that 'docker compose up' runs, or of a deleted group; ssh://HOST[/PROJECT] moves it in from another host"},
+		"rehearse":          &ucli.BoolFlag{Name: "rehearse", Usage: "with --adopt ssh://HOST, start the project there again after its data is copied"},
+		"selector":          &ucli.GenericFlag{Name: "selector", Aliases: []string{"l"}, Value: new(ctl.AllTerms), Usage: "the nodes, by `LABELS` such as role=web,zone!=a; may be repeated; '' is all (default: as before, or all)"},
+		"parallel":          &ucli.IntFlag{Name: "parallel", Usage: "change `N` nodes at a time", DefaultText: "as before, or 1"},
+		"canary":            &ucli.StringFlag{Name: "canary", Usage: "first change `N` nodes, or N% of them, none of which may fail", DefaultText: "as before, or 0"},
+		"soak":              &ucli.DurationFlag{Name: "soak", Usage: "the canaries must stay healthy for `DURATION` before other nodes change", DefaultText: "as before, or 0s"},
+		"batch":             &ucli.StringFlag{Name: "batch", Usage: "instead of --parallel, change `N` nodes, or N% of them, and wait for all before the next", DefaultText: "as before, or no batches"},
+		"by-label":          &ucli.StringFlag{Name: "by-label", Usage: "finish the nodes with one value of the label `KEY` before the next; '' is none", DefaultText: "as before, or none"},
+		"max-failures":      &ucli.StringFlag{Name: "max-failures", Usage: "go on unless more than `N` nodes, or N% of them, fail", DefaultText: "as before, or 0"},
+		"hold":              listFlag("hold", "leave these `NODES` as they are; may be repeated; '' is none (default: as before, or none)"),
+		"timeout":           &ucli.DurationFlag{Name: "timeout", Usage: "a node must be healthy within `DURATION`", DefaultText: "as before, or 5m"},
+		"settle":            &ucli.DurationFlag{Name: "settle", Usage: "and must stay healthy for `DURATION`", DefaultText: "as before, or 5s"},
+		"to":                &ucli.StringFlag{Name: "to", Usage: "the `NODE` that gets the data"},
+		"from":              &ucli.StringFlag{Name: "from", Usage: "take a copy of the data in the backups of another `APPLICATION`, and keep all definitions"},
+		"snapshot":          &ucli.StringFlag{Name: "snapshot", Usage: "the number of a backup, or the `ID` of one of its snapshots (default: the latest)"},
+		"accept-size":       &ucli.BoolFlag{Name: "accept-size", Usage: "agree that the data has shrunk, so that the larger snapshots may expire"},
+		"repair":            &ucli.BoolFlag{Name: "repair", Usage: "first repair a repository that has lost files; earlier snapshots then lack the data that the services no longer have"},
+		"data-only":         &ucli.BoolFlag{Name: "data-only", Usage: "keep the present images and definitions, instead of those that wrote the data"},
+		"trust-snapshot":    &ucli.BoolFlag{Name: "trust-snapshot", Usage: "run the snapshot's definitions and commands even if the cluster does not know them"},
+		"accept-incomplete": &ucli.BoolFlag{Name: "accept-incomplete", Usage: "restore a dump even if it is empty, lacks roles or loads only in part"},
+		"load-timeout":      &ucli.DurationFlag{Name: "load-timeout", DefaultText: "an hour, and another for each GiB", Usage: "the longest `DURATION` for loading a dump"},
+		"restore-timeout":   &ucli.DurationFlag{Name: "timeout", DefaultText: "5m or more, by the health checks and the size", Usage: "the services must work on the restored data within `DURATION`"},
+		"undo":              &ucli.BoolFlag{Name: "undo", Usage: "bring back the data and the revision that the last restore has replaced"},
+		"revision":          &ucli.IntFlag{Name: "revision", Usage: "with --undo, the `REVISION` of an earlier restore", DefaultText: "the last"},
+		"upgrade-database":  &ucli.StringFlag{Name: "upgrade-database", Usage: "stop the application, and load the Postgres of a `SERVICE` into its new major version; the old data is kept"},
 	}
-	toggle := func(usage string) ucli.Flag { return &ucli.BoolFlag{Name: name, Usage: usage} }
-	switch name {
-	case "dry-run":
-		return toggle("only print the plan, with its risks")
-	case "yes":
-		return &ucli.BoolFlag{Name: name, Aliases: []string{"y"}, Usage: "do not ask; a script needs it where the command would take something away, or cannot undo a step"}
-	case "no-wait":
-		return toggle("return when the rollout has begun")
-	case "no-backup":
-		return toggle("take no backup before a change that can migrate data")
-	case "change-env-file": // apart from --yes, which every scripted deploy with a migration has
-		return toggle("accept another x-corebox.env-file than at the last deploy")
-	case "env-file":
-		return list("read Compose's variables from `FILE`; may be repeated (default: .env)")
-	case "profile":
-		return list("enable the Compose services of a `PROFILE`; may be repeated")
-	case "file":
-		return &ucli.GenericFlag{Name: name, Aliases: []string{"f"}, Value: new(repeated.Values), Usage: "the config: a Compose, Butane, Ignition or cloud-config `FILE`, a directory with a Compose file or Quadlet files, or - for standard input; repeat it for Compose's override files; without it, the other options change the config in effect"}
-	case "files-dir":
-		return &ucli.GenericFlag{Name: name, Aliases: []string{"d"}, Value: new(ctl.OnePath), Usage: "read Butane's local files, or Compose's relative paths, from `DIR` (default: the config's directory)"}
-	case "empty-volumes":
-		return list("let a Compose `SERVICE` start without its data, on another node or with other mounts; may be repeated")
-	case "replace-files":
-		return list("overwrite what a Compose `SERVICE` has written with the project's files; may be repeated")
-	case "keep-files":
-		return list("keep what a Compose `SERVICE` has written, although the project's files differ; may be repeated")
-	case "share-data":
-		return list("let a Compose `SERVICE` write to data that another container writes; may be repeated")
-	case "split-data":
-		return list("separate a Compose `SERVICE` from others that read or write its data; may be repeated")
-	case "downgrade":
-		return list("start a Compose `SERVICE`'s earlier image on data that a later one has written; may be repeated")
-	case "adopt":
-		return &ucli.StringFlag{Name: name, Usage: "take over the data of a `PROJECT` that 'docker compose up' runs, or of a deleted group; ssh://HOST[/PROJECT] moves it in from another host"}
-	case "rehearse":
-		return toggle("with --adopt ssh://HOST, start the project there again after its data is copied")
-	case "selector":
-		return &ucli.GenericFlag{Name: name, Aliases: []string{"l"}, Value: new(ctl.AllTerms), Usage: "the nodes, by `LABELS` such as role=web,zone!=a; may be repeated; '' is all (default: as before, or all)"}
-	case "parallel":
-		return &ucli.IntFlag{Name: name, Usage: "change `N` nodes at a time", DefaultText: "as before, or 1"}
-	case "canary":
-		return &ucli.StringFlag{Name: name, Usage: "first change `N` nodes, or N% of them, none of which may fail", DefaultText: "as before, or 0"}
-	case "soak":
-		return &ucli.DurationFlag{Name: name, Usage: "the canaries must stay healthy for `DURATION` before other nodes change", DefaultText: "as before, or 0s"}
-	case "batch":
-		return &ucli.StringFlag{Name: name, Usage: "instead of --parallel, change `N` nodes, or N% of them, and wait for all before the next", DefaultText: "as before, or no batches"}
-	case "by-label":
-		return &ucli.StringFlag{Name: name, Usage: "finish the nodes with one value of the label `KEY` before the next; '' is none", DefaultText: "as before, or none"}
-	case "max-failures":
-		return &ucli.StringFlag{Name: name, Usage: "go on unless more than `N` nodes, or N% of them, fail", DefaultText: "as before, or 0"}
-	case "hold":
-		return list("leave these `NODES` as they are; may be repeated; '' is none (default: as before, or none)")
-	case "timeout":
-		return &ucli.DurationFlag{Name: name, Usage: "a node must be healthy within `DURATION`", DefaultText: "as before, or 5m"}
-	case "settle":
-		return &ucli.DurationFlag{Name: name, Usage: "and must stay healthy for `DURATION`", DefaultText: "as before, or 5s"}
-	case "to":
-		return &ucli.StringFlag{Name: name, Usage: "the `NODE` that gets the data"}
-	case "from":
-		return &ucli.StringFlag{Name: name, Usage: "take a copy of the data in the backups of another `APPLICATION`, and keep all definitions"}
-	case "snapshot":
-		return &ucli.StringFlag{Name: name, Usage: "the number of a backup, or the `ID` of one of its snapshots (default: the latest)"}
-	case "accept-size":
-		return toggle("agree that the data has shrunk, so that the larger snapshots may expire")
-	case "repair":
-		return toggle("first repair a repository that has lost files; earlier snapshots then lack the data that the services no longer have")
-	case "data-only":
-		return toggle("keep the present images and definitions, instead of those that wrote the data")
-	case "trust-snapshot":
-		return toggle("run the snapshot's definitions and commands even if the cluster does not know them")
-	case "accept-incomplete":
-		return toggle("restore a dump even if it is empty, lacks roles or loads only in part")
-	case "load-timeout":
-		return &ucli.DurationFlag{Name: name, DefaultText: "an hour, and another for each GiB", Usage: "the longest `DURATION` for loading a dump"}
-	case "restore-timeout":
-		return &ucli.DurationFlag{Name: "timeout", DefaultText: "5m or more, by the health checks and the size", Usage: "the services must work on the restored data within `DURATION`"}
-	case "undo":
-		return toggle("bring back the data and the revision that the last restore has replaced")
-	case "revision":
-		return &ucli.IntFlag{Name: name, Usage: "with --undo, the `REVISION` of an earlier restore", DefaultText: "the last"}
-	case "upgrade-database":
-		return &ucli.StringFlag{Name: name, Usage: "stop the application, and load the Postgres of a `SERVICE` into its new major version; the old data is kept"}
-	}
-	panic("no option is named " + name)
 }
 
 // RestoreOptions name those of a restore, apart from the ones that find its files.
@@ -132,29 +100,29 @@ func RestoreOptions() []string {
 }
 
 // Overrides takes the services that each option names.
-func Overrides(of func(option string) []string) apps.Overrides {
-	return apps.Overrides{
+func Overrides(of func(option string) []string) project.Consents {
+	return project.Consents{
 		EmptyVolumes: of("empty-volumes"), ReplaceFiles: of("replace-files"), KeepFiles: of("keep-files"),
 		ShareData: of("share-data"), SplitData: of("split-data"), Downgrade: of("downgrade"),
 	}
 }
 
 // Intent returns what a command line asks for. It spares other roles the refusals of the nodes, for a verb that only an operator may use.
-func (c *Command) Intent(ctx *ucli.Context, verb apps.Verb) (apps.Intent, error) {
+func (c *Command) Intent(ctx *ucli.Context, verb plan.Verb) (plan.Intent, error) {
 	i, err := c.intent(ctx, verb)
-	if err == nil && (isAboutData(verb) || verb == apps.Restart) {
+	if err == nil && (isAboutData(verb) || verb == plan.Restart) {
 		_, err = ctl.OperatorAccess(ctx)
 	}
 	return i, err
 }
 
-func isAboutData(verb apps.Verb) bool {
-	return slices.Contains([]apps.Verb{apps.Move, apps.Restore, apps.BackUp, apps.RunJob}, verb)
+func isAboutData(verb plan.Verb) bool {
+	return slices.Contains([]plan.Verb{plan.Move, plan.Restore, plan.BackUp, plan.RunJob}, verb)
 }
 
 // intent reads the options. One that the verb lacks has its zero value.
-func (c *Command) intent(ctx *ucli.Context, verb apps.Verb) (apps.Intent, error) {
-	i := apps.Intent{
+func (c *Command) intent(ctx *ucli.Context, verb plan.Verb) (plan.Intent, error) {
+	i := plan.Intent{
 		Verb: verb, Application: ctx.Args().First(), Services: ctx.Args().Tail(), Source: c.Source(ctx),
 		Overrides: Overrides(func(option string) []string { return repeated.Of(ctx, option) }),
 		DryRun:    ctx.Bool("dry-run"), Yes: ctx.Bool("yes"), NoWait: ctx.Bool("no-wait"), NoBackup: ctx.Bool("no-backup"),
@@ -171,12 +139,12 @@ func (c *Command) intent(ctx *ucli.Context, verb apps.Verb) (apps.Intent, error)
 		return i, cli.Usagef("%w", err)
 	}
 	switch {
-	case verb == apps.Restart:
+	case verb == plan.Restart:
 		i.Timeout = ctx.Duration("timeout")
 		return i, nil
 	case isAboutData(verb):
 		return c.dataIntent(ctx, i)
-	case verb == apps.Rollback:
+	case verb == plan.Rollback:
 		i.Revision = ctx.Int("to")
 		if ctx.IsSet("to") && i.Revision < 1 {
 			return i, cli.Usagef("revisions are numbered from 1")
@@ -185,7 +153,7 @@ func (c *Command) intent(ctx *ucli.Context, verb apps.Verb) (apps.Intent, error)
 	return withRolloutOptions(ctx, i)
 }
 
-func withRolloutOptions(ctx *ucli.Context, i apps.Intent) (apps.Intent, error) {
+func withRolloutOptions(ctx *ucli.Context, i plan.Intent) (plan.Intent, error) {
 	for _, name := range RolloutOptions() {
 		if !ctx.IsSet(name) {
 			continue
@@ -207,7 +175,7 @@ func withRolloutOptions(ctx *ucli.Context, i apps.Intent) (apps.Intent, error) {
 }
 
 // dataIntent completes the intent of a move, a restore, a backup or a job.
-func (c *Command) dataIntent(ctx *ucli.Context, i apps.Intent) (apps.Intent, error) {
+func (c *Command) dataIntent(ctx *ucli.Context, i plan.Intent) (plan.Intent, error) {
 	i.Node = ctx.String("to")
 	o := &i.Restore
 	o.Snapshot, o.DataOnly, o.LoadTimeout = ctx.String("snapshot"), ctx.Bool("data-only"), ctx.Duration("load-timeout")
@@ -216,9 +184,9 @@ func (c *Command) dataIntent(ctx *ucli.Context, i apps.Intent) (apps.Intent, err
 	isAboutSnapshot := slices.ContainsFunc([]string{"snapshot", "from", "to", "data-only", "trust-snapshot", "accept-incomplete", "load-timeout"}, ctx.IsSet)
 	namesFile := c.Words.OfNodectl && ctx.IsSet("file") // for appctl, a file only says which application is meant
 	switch {
-	case i.Verb == apps.Move && i.Node == "":
+	case i.Verb == plan.Move && i.Node == "":
 		return i, cli.Usagef("missing node: give --to NODE")
-	case i.Verb == apps.RunJob && len(i.Services) != 1:
+	case i.Verb == plan.RunJob && len(i.Services) != 1:
 		return i, ctl.WantOperands(ctx, 2, 2)
 	case ctx.IsSet("load-timeout") && o.LoadTimeout <= 0:
 		return i, cli.Usagef("--load-timeout takes a positive duration, such as 12h")
@@ -233,7 +201,7 @@ func (c *Command) dataIntent(ctx *ucli.Context, i apps.Intent) (apps.Intent, err
 	case ctx.IsSet("revision") && (!ctx.Bool("undo") || ctx.Int("revision") < 1):
 		return i, cli.Usagef("--revision goes with --undo, and takes the number that %s shows for a restore", c.Words.Quote("history", i.Application))
 	case ctx.Bool("undo"):
-		i.Verb, i.Revision = apps.Undo, ctx.Int("revision")
+		i.Verb, i.Revision = plan.Undo, ctx.Int("revision")
 	}
 	return i, nil
 }

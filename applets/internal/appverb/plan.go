@@ -65,7 +65,7 @@ func (c *Command) PrintPlanAsJSON(planned *apps.Change) error {
 		Gained   []map[string]string `json:"gained"`
 		Lost     []map[string]string `json:"lost"`
 		Services []plan.ServicePlan  `json:"services,omitempty"`
-		Plan     []apps.Line         `json:"plan,omitempty"`
+		Plan     []plan.Line         `json:"plan,omitempty"`
 		Risks    []string            `json:"risks,omitempty"`
 		Notes    []string            `json:"notes,omitempty"`
 	}{

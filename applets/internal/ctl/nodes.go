@@ -66,13 +66,10 @@ func chooseEntries(entries []registry.Entry, selector rollout.Selector, names []
 			return nil, registry.UnknownError(name)
 		}
 	}
-	var nodes []registry.Entry
-	for _, e := range entries {
+	nodes := lists.Filter(entries, func(e registry.Entry) bool {
 		named := len(names) == 0 || slices.Contains(names, e.Name)
-		if named && selector.Matches(e.Facts()) {
-			nodes = append(nodes, e)
-		}
-	}
+		return named && selector.Matches(e.Facts())
+	})
 	if len(nodes) == 0 {
 		return nil, fmt.Errorf("no node matches the selector %q; 'nodectl nodes' shows their labels", selector)
 	}

@@ -22,6 +22,7 @@ import (
 	"github.com/corebox-os/corebox/pkg/app/client/nodeapi"
 	"github.com/corebox-os/corebox/pkg/app/console"
 	"github.com/corebox-os/corebox/pkg/base/cli"
+	"github.com/corebox-os/corebox/pkg/base/lists"
 	"github.com/corebox-os/corebox/pkg/cluster/local"
 	"github.com/corebox-os/corebox/pkg/cluster/pki"
 	"github.com/corebox-os/corebox/pkg/cluster/registry"
@@ -179,11 +180,5 @@ func sessionNodes(ctx *ucli.Context, name, service string) ([]registry.Node, err
 	if ctx.IsSet("node") {
 		return ChooseNodes(entries, nil, []string{ctx.String("node")})
 	}
-	var up []registry.Node
-	for _, e := range entries {
-		if e.Status != nil {
-			up = append(up, e.Node)
-		}
-	}
-	return up, nil
+	return nodesOf(lists.Filter(entries, func(e registry.Entry) bool { return e.Status != nil })), nil
 }

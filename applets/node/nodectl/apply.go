@@ -19,6 +19,7 @@ import (
 	"github.com/corebox-os/corebox/pkg/app/client/plan"
 	"github.com/corebox-os/corebox/pkg/app/client/worktree"
 	"github.com/corebox-os/corebox/pkg/base/cli"
+	"github.com/corebox-os/corebox/pkg/model/project"
 )
 
 // exitDiffers is the status of a dry run that found something to do. 1 and 2 are errors.
@@ -89,7 +90,7 @@ func scopedConsentFlags() (flags []ucli.Flag) {
 }
 
 // scopedOverrides returns the values of those flags, by group.
-func scopedOverrides(ctx *ucli.Context) (map[string]apps.Overrides, error) {
+func scopedOverrides(ctx *ucli.Context) (map[string]project.Consents, error) {
 	values := map[string]map[string][]string{} // by group and option
 	for _, option := range append(appverb.OverrideOptions(), "adopt") {
 		for _, text := range repeated.Of(ctx, option) {
@@ -103,7 +104,7 @@ func scopedOverrides(ctx *ucli.Context) (map[string]apps.Overrides, error) {
 			values[group][option] = append(values[group][option], value)
 		}
 	}
-	all := map[string]apps.Overrides{}
+	all := map[string]project.Consents{}
 	for group, byOption := range values {
 		if len(byOption["adopt"]) > 1 {
 			return nil, cli.Usagef("group %s can adopt only one project", group)

@@ -13,7 +13,7 @@ import (
 
 	"github.com/corebox-os/corebox/applets/internal/ctl"
 	"github.com/corebox-os/corebox/applets/node/nodectl/internal/opener"
-	"github.com/corebox-os/corebox/pkg/app/client/apps"
+	"github.com/corebox-os/corebox/pkg/app/client/appstatus"
 	"github.com/corebox-os/corebox/pkg/app/client/nodeapi"
 	"github.com/corebox-os/corebox/pkg/base/cli"
 	"github.com/corebox-os/corebox/pkg/noded/dashboard"
@@ -43,7 +43,7 @@ func serveDashboard(c *cli.Call, ctx *ucli.Context, store *clientv3.Client) erro
 		return err
 	}
 	_, denied := ctl.OperatorAccess(ctx)
-	server.ShowApplications(dashboardApplications{&apps.Reader{Store: store, Access: access, Nodes: nodeapi.HTTP{Access: access}, Depth: apps.Full}, denied == nil})
+	server.ShowApplications(dashboardApplications{&appstatus.Reader{Store: store, Access: access, Nodes: nodeapi.HTTP{Access: access}, Depth: appstatus.Full}, denied == nil})
 	running, stop := signal.NotifyContext(ctx.Context, syscall.SIGINT, syscall.SIGTERM, syscall.SIGHUP)
 	defer stop()
 	_, _ = fmt.Fprintln(c.Out, server.URL()) // Flush reports the error

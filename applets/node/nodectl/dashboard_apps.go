@@ -7,13 +7,13 @@ import (
 	"slices"
 	"time"
 
-	"github.com/corebox-os/corebox/pkg/app/client/apps"
+	"github.com/corebox-os/corebox/pkg/app/client/appstatus"
 	"github.com/corebox-os/corebox/pkg/app/client/nodeapi"
 )
 
 // dashboardApplications implements dashboard.Applications.
 type dashboardApplications struct {
-	*apps.Reader
+	*appstatus.Reader
 	mayReadLogs bool // it is the nodes that decide
 }
 
@@ -23,7 +23,7 @@ func (d dashboardApplications) Status(ctx context.Context) ([]byte, error) {
 		return nil, err
 	}
 	type card struct {
-		apps.Application
+		appstatus.Application
 		Tables [][][]string `json:"tables"`
 	}
 	cards := []card{}

@@ -11,6 +11,7 @@ import (
 	"github.com/corebox-os/corebox/applets/internal/appverb"
 	"github.com/corebox-os/corebox/applets/internal/ctl"
 	"github.com/corebox-os/corebox/pkg/app/client/apps"
+	"github.com/corebox-os/corebox/pkg/app/client/plan"
 	"github.com/corebox-os/corebox/pkg/app/node/follower"
 	"github.com/corebox-os/corebox/pkg/base/cli"
 	"github.com/corebox-os/corebox/pkg/cluster/registry"
@@ -59,19 +60,19 @@ func groupCommands(call *cli.Call, applets cli.Table) []*ucli.Command {
 				g.withClient(g.document), nil, &ucli.IntFlag{Name: "revision", Usage: "print that of `REVISION`", DefaultText: "the one in effect"}),
 			verb("history", "NAME", "List a group's revisions", "sudo nodectl group history web", g.History, nil, ctl.FormatFlag()),
 			verb("rollback", "NAME", "Roll out an earlier revision again", "sudo nodectl group rollback web --to 3",
-				g.Action(apps.Rollback), appverb.ChangeFlags(slices.Concat(overrides, pace, []string{"no-backup"})...),
+				g.Action(plan.Rollback), appverb.ChangeFlags(slices.Concat(overrides, pace, []string{"no-backup"})...),
 				&ucli.IntFlag{Name: "to", Usage: "the `REVISION`", DefaultText: "the last good one before the latest"}),
-			verb("delete", "NAME", "Remove a group's config from its nodes", "sudo nodectl group delete web", g.Action(apps.Remove), appverb.ChangeFlags(pace...)),
+			verb("delete", "NAME", "Remove a group's config from its nodes", "sudo nodectl group delete web", g.Action(plan.Remove), appverb.ChangeFlags(pace...)),
 			verb("rename", "NAME NEW-NAME", "Stop a Compose group, and start it with its data under another name", "sudo nodectl group rename shop store -f compose.yaml",
 				g.rename, appverb.ChangeFlags(append(slices.Clone(files), "no-backup")...)),
 			verb("move", "NAME SERVICE...", "Move Compose services with their data to another node", "sudo nodectl group move shop db --to node2",
-				g.Action(apps.Move), appverb.ChangeFlags("to", "empty-volumes", "share-data", "split-data")),
-			verb("backup", "NAME [SERVICE...]", "Back up the data of Compose services now", "sudo nodectl group backup shop", g.Action(apps.BackUp), appverb.ChangeFlags("accept-size", "repair")),
+				g.Action(plan.Move), appverb.ChangeFlags("to", "empty-volumes", "share-data", "split-data")),
+			verb("backup", "NAME [SERVICE...]", "Back up the data of Compose services now", "sudo nodectl group backup shop", g.Action(plan.BackUp), appverb.ChangeFlags("accept-size", "repair")),
 			verb("snapshots", "NAME [SERVICE...]", "List the backups of Compose services", "sudo nodectl group snapshots shop db", g.snapshots, appverb.Flags(files...), ctl.FormatFlag()),
 			verb("restore", "NAME [SERVICE...]", "Bring Compose services back from a backup, and keep what that replaces",
 				"sudo nodectl group restore shop db --snapshot 4f1c9a2e\nsudo nodectl group restore shop --to node3 -f compose.yaml\nsudo nodectl group restore shop --undo",
 				g.restore, appverb.ChangeFlags(slices.Concat(appverb.RestoreOptions(), files)...)),
-			verb("run-job", "NAME SERVICE", "Run a Compose service that has a schedule now", "sudo nodectl group run-job shop report", g.Action(apps.RunJob), appverb.ChangeFlags()),
+			verb("run-job", "NAME SERVICE", "Run a Compose service that has a schedule now", "sudo nodectl group run-job shop report", g.Action(plan.RunJob), appverb.ChangeFlags()),
 		},
 	}, g.applyCommand(), g.followCommand(), dashboardCommand(call), {Name: follower.HelperVerb, Hidden: true, Action: g.trial}}
 }
@@ -103,12 +104,12 @@ func errNoConfig() error {
 }
 
 // deployIntent is that of set. Without a file, some option must change the config in effect.
-func (g groupVerbs) deployIntent(ctx *ucli.Context) (apps.Intent, error) {
+func (g groupVerbs) deployIntent(ctx *ucli.Context) (plan.Intent, error) {
 	changesOptions := slices.ContainsFunc(slices.Concat(appverb.OverrideOptions(), appverb.RolloutOptions(), []string{"selector"}), ctx.IsSet)
 	if ctx.String("file") == "" && !changesOptions {
-		return apps.Intent{}, errNoConfig()
+		return plan.Intent{}, errNoConfig()
 	}
-	i, err := g.Intent(ctx, apps.Deploy)
+	i, err := g.Intent(ctx, plan.Deploy)
 	return i, cmp.Or(requireFile(ctx), err)
 }
 
@@ -127,7 +128,7 @@ func (g groupVerbs) diff(ctx *ucli.Context) error {
 	}
 	i, err := g.deployIntent(ctx)
 	if ctx.IsSet("to") {
-		i, err = g.Intent(ctx, apps.Rollback)
+		i, err = g.Intent(ctx, plan.Rollback)
 	}
 	if err != nil {
 		return err
@@ -148,7 +149,7 @@ func (g groupVerbs) diff(ctx *ucli.Context) error {
 }
 
 func (g groupVerbs) rename(ctx *ucli.Context) error {
-	i, err := g.Intent(ctx, apps.Rename)
+	i, err := g.Intent(ctx, plan.Rename)
 	if err != nil {
 		return err
 	}
@@ -163,7 +164,7 @@ func (g groupVerbs) rename(ctx *ucli.Context) error {
 }
 
 func (g groupVerbs) snapshots(ctx *ucli.Context) error {
-	i, err := g.Intent(ctx, apps.Restore)
+	i, err := g.Intent(ctx, plan.Restore)
 	if err := cmp.Or(err, requireFile(ctx)); err != nil {
 		return err
 	}
@@ -174,5 +175,5 @@ func (g groupVerbs) restore(ctx *ucli.Context) error {
 	if err := requireFile(ctx); err != nil {
 		return err
 	}
-	return g.Action(apps.Restore)(ctx)
+	return g.Action(plan.Restore)(ctx)
 }

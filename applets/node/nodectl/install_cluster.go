@@ -12,8 +12,8 @@ import (
 	clientv3 "go.etcd.io/etcd/client/v3"
 
 	"github.com/corebox-os/corebox/applets/internal/ctl"
-	"github.com/corebox-os/corebox/pkg/app/client/apps"
 	"github.com/corebox-os/corebox/pkg/app/client/succession"
+	"github.com/corebox-os/corebox/pkg/box/rehearsal"
 	"github.com/corebox-os/corebox/pkg/cluster/authority"
 	"github.com/corebox-os/corebox/pkg/cluster/contexts"
 	"github.com/corebox-os/corebox/pkg/cluster/local"
@@ -34,7 +34,7 @@ date +zone=%Z
 if [ -e update-root.json ] || [ -e /usr/lib/corebox/update-root.json ]; then echo publisher=yes; fi
 if [ -e ` + unfinishedFile + ` ]; then echo unfinished=yes; fi
 if [ -e ` + succession.JournalFile + ` ]; then echo "restore=$(cat ` + succession.JournalFile + `)"; fi
-if [ -e ` + apps.RehearsalFile + ` ]; then echo rehearsed=yes; fi
+if [ -e ` + rehearsal.File + ` ]; then echo rehearsed=yes; fi
 state=` + local.StateFile + `
 if [ -e $state ]; then printf state=; tr -d '\n' <$state; echo; fi
 if [ -e cluster.conf ] || [ -e $state ]; then echo member=yes; fi`

@@ -9,6 +9,7 @@ import (
 
 	"github.com/corebox-os/corebox/applets/internal/ctl"
 	"github.com/corebox-os/corebox/pkg/app/client/apps"
+	"github.com/corebox-os/corebox/pkg/app/client/plan"
 	"github.com/corebox-os/corebox/pkg/base/cli"
 	"github.com/corebox-os/corebox/pkg/cluster/authority"
 	"github.com/corebox-os/corebox/pkg/cluster/events"
@@ -95,7 +96,7 @@ func (c clusterVerbs) proposeLabels(ctx *ucli.Context, order labelOrder) (names 
 		if len(order.selector) > 0 {
 			c.note("the selector matches %s", ctl.SomeNames(names))
 		}
-		return client.ProposeLabels(call, apps.Intent{Yes: ctx.Bool("yes"), DryRun: ctx.Bool("dry-run")}, nodes)
+		return client.ProposeLabels(call, plan.Intent{Yes: ctx.Bool("yes"), DryRun: ctx.Bool("dry-run")}, nodes)
 	})
 	return names, err
 }

@@ -17,6 +17,7 @@ import (
 	"github.com/corebox-os/corebox/applets/internal/ctl"
 	"github.com/corebox-os/corebox/pkg/app/client/apps"
 	"github.com/corebox-os/corebox/pkg/app/client/overview"
+	"github.com/corebox-os/corebox/pkg/app/client/plan"
 	"github.com/corebox-os/corebox/pkg/app/store/records"
 	"github.com/corebox-os/corebox/pkg/base/cli"
 	"github.com/corebox-os/corebox/pkg/cluster/local"
@@ -134,7 +135,7 @@ func (c clusterVerbs) nodes(ctx *ucli.Context) error {
 
 func (c clusterVerbs) remove(ctx *ucli.Context) error {
 	name := ctx.Args().First()
-	i := apps.Intent{Verb: apps.RemoveNode, Node: name, DryRun: ctx.Bool("dry-run"), Yes: ctx.Bool("yes")}
+	i := plan.Intent{Verb: plan.RemoveNode, Node: name, DryRun: ctx.Bool("dry-run"), Yes: ctx.Bool("yes")}
 	hadKey := false
 	err := newGroupVerbs(c.Call, nil).WithClient(ctx, func(client *apps.Client) (err error) {
 		hadKey, err = client.RemoveNode(ctx.Context, i, ctx.Duration("timeout"))

@@ -13,7 +13,7 @@ import (
 	clientv3 "go.etcd.io/etcd/client/v3"
 
 	"github.com/corebox-os/corebox/applets/internal/ctl"
-	"github.com/corebox-os/corebox/pkg/app/client/apps"
+	"github.com/corebox-os/corebox/pkg/app/client/appstatus"
 	"github.com/corebox-os/corebox/pkg/app/client/nodeapi"
 	"github.com/corebox-os/corebox/pkg/app/client/overview"
 	"github.com/corebox-os/corebox/pkg/base/cli"
@@ -29,7 +29,7 @@ import (
 // A reboot is one run of `nodectl reboot`.
 type reboot struct {
 	verbs    inspectVerbs
-	reader   *apps.Reader
+	reader   *appstatus.Reader
 	timeout  time.Duration // for each node
 	isForced bool
 	waits    bool
@@ -52,7 +52,7 @@ func (c inspectVerbs) reboot(ctx *ucli.Context) error {
 	}
 	return ctl.WithStore(ctx, func(store *clientv3.Client) error {
 		r := reboot{verbs: c, timeout: ctx.Duration("timeout"), isForced: ctx.Bool("force"), waits: !ctx.Bool("no-wait")}
-		r.reader = &apps.Reader{Store: store, Access: access, Nodes: nodeapi.HTTP{Access: access}, Depth: apps.Brief}
+		r.reader = &appstatus.Reader{Store: store, Access: access, Nodes: nodeapi.HTTP{Access: access}, Depth: appstatus.Brief}
 		cluster, err := r.readCluster(ctx.Context)
 		if err != nil {
 			return ctl.ExplainStore(ctx, err)

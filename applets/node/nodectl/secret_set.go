@@ -21,6 +21,8 @@ import (
 	"github.com/corebox-os/corebox/applets/internal/ctl"
 	"github.com/corebox-os/corebox/pkg/app/client/apps"
 	"github.com/corebox-os/corebox/pkg/app/client/catalog"
+	"github.com/corebox-os/corebox/pkg/app/client/plan"
+	"github.com/corebox-os/corebox/pkg/app/store/judge"
 	"github.com/corebox-os/corebox/pkg/base/cli"
 	"github.com/corebox-os/corebox/pkg/base/clock"
 	"github.com/corebox-os/corebox/pkg/cluster/authority"
@@ -126,7 +128,7 @@ func (c secretVerbs) set(ctx *ucli.Context) error {
 		}
 		return c.awaitDelivery(ctx.Context, a, spec, ctx.Duration("timeout"))
 	}
-	i := apps.Intent{Verb: apps.Rotate, Secret: name, DryRun: ctx.Bool("dry-run"), NoWait: ctx.Bool("no-wait")}
+	i := plan.Intent{Verb: plan.Rotate, Secret: name, DryRun: ctx.Bool("dry-run"), NoWait: ctx.Bool("no-wait")}
 	if i.DryRun {
 		if err := asOperator(ctx, store); !errors.Is(err, errOnlyChecked) {
 			return err
@@ -263,7 +265,7 @@ func (c secretVerbs) awaitDelivery(ctx context.Context, a authority.Authority, s
 		if !slices.Contains(lacking, n.Name) {
 			continue
 		}
-		for _, found := range apps.FindingsOf(n) {
+		for _, found := range judge.Node(n.Name, n.Status) {
 			if found.Kind == "secrets" {
 				notes = append(notes, found.Line())
 			}

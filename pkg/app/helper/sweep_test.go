@@ -17,7 +17,7 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
-	"github.com/corebox-os/corebox/pkg/app/client/apps"
+	"github.com/corebox-os/corebox/pkg/app/client/appstatus"
 	"github.com/corebox-os/corebox/pkg/app/reconcile/spec"
 	"github.com/corebox-os/corebox/pkg/box/hostpath"
 	"github.com/corebox-os/corebox/pkg/testbed/need"
@@ -239,7 +239,7 @@ func (s *sweep) backUpAndRestore(t *testing.T, group string) {
 	before := len(s.markersOf(t, group))
 	mark("saved " + group)
 	appctl("backup")
-	var status apps.Application
+	var status appstatus.Application
 	require.NoError(t, json.Unmarshal([]byte(appctl("status", "-o", "json")), &status))
 	mark("changed")
 	appctl("restore", "--yes")
@@ -247,7 +247,7 @@ func (s *sweep) backUpAndRestore(t *testing.T, group string) {
 	require.Len(t, markers, before)
 	for _, m := range markers {
 		text, _ := os.ReadFile(m.file) // a missing file is a miss
-		at := slices.IndexFunc(status.Data, func(d apps.Data) bool { return d.Path == m.source })
+		at := slices.IndexFunc(status.Data, func(d appstatus.Data) bool { return d.Path == m.source })
 		switch {
 		case string(text) == "saved "+group:
 			s.count("mounts that come back", 1)

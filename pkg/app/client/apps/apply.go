@@ -10,12 +10,18 @@ import (
 
 	"github.com/corebox-os/corebox/pkg/app/client/catalog"
 	"github.com/corebox-os/corebox/pkg/app/client/plan"
+	"github.com/corebox-os/corebox/pkg/model/advice"
+	"github.com/corebox-os/corebox/pkg/model/project"
 )
 
 // This file has the way in for `nodectl apply`, and for a replica that follows a repository.
 // See docs/adr/0250-a-directory-is-one-change.md.
 
 type (
+	// A Source is a config as the user has it.
+	Source = plan.Source
+	// Words say which program was typed, so that advice is written for it.
+	Words = advice.Words
 	// A Commit is the state of a Git repository that a directory is from.
 	Commit = plan.Commit
 	// A ConfigError says which file of a directory is refused. Nothing has changed then.
@@ -40,7 +46,7 @@ type ApplyRequest struct {
 	// Diff prints changes of files, for a dry run.
 	Diff func(FileChanges) error
 
-	Overrides map[string]Overrides // by group
+	Overrides map[string]project.Consents // by group
 	// Yes gives every consent, and Agreed those with some IDs.
 	Yes    bool
 	Agreed []string

@@ -43,9 +43,7 @@ func (a *DirectoryChange) askForLosses(ctx context.Context, effects *catalog.Eff
 			}
 		}
 	}
-	for _, line := range unknown.Lines() {
-		a.client.Warn(line)
-	}
+	a.client.warnEach(unknown.Lines())
 	return lockouts.Lines()
 }
 

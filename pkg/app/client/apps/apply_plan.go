@@ -28,12 +28,8 @@ func (a *DirectoryChange) show(ctx context.Context) error {
 	if left := len(lines) - maxSummary; left > 1 && !a.request.DryRun {
 		lines = append(lines[:maxSummary], fmt.Sprintf("and %d more, which --dry-run lists", left))
 	}
-	for _, line := range lines {
-		a.client.Say(line)
-	}
-	for _, line := range risks {
-		a.client.Say("risk: " + line)
-	}
+	a.client.sayEach("", lines)
+	a.client.sayEach("risk: ", risks)
 	for _, d := range a.drafts() {
 		a.showDraft(ctx, d)
 	}
@@ -157,9 +153,7 @@ func (a *DirectoryChange) checkCommits(ctx context.Context) error {
 			a.needed = append(a.needed, a.consentTo(d.Group, "this "+how, how))
 		}
 	}
-	for _, line := range risks.Lines() {
-		a.client.Say("risk: " + line)
-	}
+	a.client.sayEach("risk: ", risks.Lines())
 	if len(a.needed) > 0 { // with that consent, the whole directory goes back
 		return nil
 	}
@@ -231,8 +225,8 @@ func (a *DirectoryChange) planDraft(ctx context.Context, d catalog.Draft, follow
 	r := a.request
 	handsOver := slices.ContainsFunc(a.drafts(), func(other catalog.Draft) bool { return slices.Contains(other.After, d.Group) })
 	a.client.reader().Declare(d)
-	return a.client.Plan(ctx, Intent{
-		Verb: Apply, Application: d.Group, Overrides: d.Consents, FollowsOthers: followsOthers,
+	return a.client.Plan(ctx, plan.Intent{
+		Verb: plan.Apply, Application: d.Group, Overrides: d.Consents, FollowsOthers: followsOthers,
 		DryRun: r.DryRun, NoBackup: r.NoBackup, NoWait: r.NoWait && !handsOver,
 	})
 }

@@ -237,7 +237,7 @@ func TestAHoldByHandOutlastsTheSameHoldInAFile(t *testing.T) {
 	c := newCluster(t)
 	web := func(options string) directory { return directory{"web.bu": butane(options, "/etc/web", "1")} }
 	c.mustApply(web(""), ApplyRequest{}, "web 1 rolled out")
-	c.succeed(command{Intent: Intent{Verb: Deploy, Application: "web", Rollout: project.Options{Hold: &[]string{"n1"}}}, isNodectl: true})
+	c.succeed(command{Intent: plan.Intent{Verb: plan.Deploy, Application: "web", Rollout: project.Options{Hold: &[]string{"n1"}}}, isNodectl: true})
 	for _, options := range []string{"hold: n1", `hold: "n1,n2"`, ""} {
 		require.NoError(t, c.apply(web(options), ApplyRequest{}).err)
 	}
@@ -297,12 +297,12 @@ func TestPausesAndHoldsStayAndOptionsAreNoRevision(t *testing.T) {
 	}
 	web := func(options, text string) directory { return directory{"web.bu": butane(options, "/etc/web", text)} }
 	c.mustApply(web("hold: n1", "1"), ApplyRequest{}, "web 1 rolled out")
-	c.succeed(command{Intent: Intent{Verb: Deploy, Application: "web", Rollout: project.Options{Hold: &[]string{"n1", "n2"}}}, isNodectl: true})
+	c.succeed(command{Intent: plan.Intent{Verb: plan.Deploy, Application: "web", Rollout: project.Options{Hold: &[]string{"n1", "n2"}}}, isNodectl: true})
 	a := c.mustApply(web("parallel: 2", "1"), ApplyRequest{}, "web 1 rolled out")
 	require.Contains(t, a.output, "web: held back: n2\nweb: no longer held back: n1\n")
 	require.Equal(t, "2 at a time; holds back n2", c.statusOf("web").Target.Strategy.String())
 	require.Equal(t, rollout.Current, c.statusOf("web").Members[0].Standing)
-	c.succeed(command{Intent: Intent{Verb: Deploy, Application: "web", Rollout: project.Options{Hold: &[]string{}}}, isNodectl: true})
+	c.succeed(command{Intent: plan.Intent{Verb: plan.Deploy, Application: "web", Rollout: project.Options{Hold: &[]string{}}}, isNodectl: true})
 
 	const soak = "canary: 1, soak: 1h"
 	c.mustApply(web(soak, "2"), ApplyRequest{NoWait: true}, "web 2 stored")
@@ -324,7 +324,7 @@ func TestPausesAndHoldsStayAndOptionsAreNoRevision(t *testing.T) {
 
 	c.mustApply(web(soak, "4"), ApplyRequest{NoWait: true}, "web 4 stored, x 1 extra")
 	c.operate("web", catalog.Writer.Pause)
-	c.succeed(command{Intent: Intent{Verb: Rollback, Application: "web", Revision: 1}, isNodectl: true})
+	c.succeed(command{Intent: plan.Intent{Verb: plan.Rollback, Application: "web", Revision: 1}, isNodectl: true})
 	require.True(t, c.statusOf("web").HasPause)
 }
 
@@ -354,15 +354,15 @@ func TestLabelsThatTakeTheLastNodeNeedConsent(t *testing.T) {
 	for _, name := range nodeNames {
 		all = append(all, node(name, "web"))
 	}
-	require.NoError(t, c.nodectl().ProposeLabels(t.Context(), Intent{}, all[1:]))
-	require.ErrorContains(t, c.nodectl().ProposeLabels(t.Context(), Intent{}, all), "takes the last node from group db")
-	require.NoError(t, c.nodectl().ProposeLabels(t.Context(), Intent{Yes: true}, all))
+	require.NoError(t, c.nodectl().ProposeLabels(t.Context(), plan.Intent{}, all[1:]))
+	require.ErrorContains(t, c.nodectl().ProposeLabels(t.Context(), plan.Intent{}, all), "takes the last node from group db")
+	require.NoError(t, c.nodectl().ProposeLabels(t.Context(), plan.Intent{Yes: true}, all))
 
 	c.dataNode = "n1"
 	shop := deploy(func(*file) {})
 	shop.isNodectl, shop.Rollout.Selector = true, new(c.history("db").Latest().Selector)
 	c.succeed(shop)
-	require.ErrorContains(t, c.nodectl().ProposeLabels(t.Context(), Intent{}, []registry.Node{node("n1", "web")}), "stops db")
+	require.ErrorContains(t, c.nodectl().ProposeLabels(t.Context(), plan.Intent{}, []registry.Node{node("n1", "web")}), "stops db")
 }
 
 func TestANodeThatIsHeldBackShowsItsRevision(t *testing.T) {
@@ -407,7 +407,7 @@ func TestAHoldThatComesDuringAnApplyIsNotLost(t *testing.T) {
 	require.NoError(t, os.WriteFile(filepath.Join(dir, "web.bu"), []byte(butane("", "/etc/web", "2")), 0o600))
 	change, err := c.nodectl().ProposeDirectory(t.Context(), ApplyRequest{Dir: dir, Log: io.Discard})
 	require.NoError(t, err)
-	c.succeed(command{Intent: Intent{Verb: Deploy, Application: "web", Rollout: project.Options{Hold: &[]string{"n1"}}}, isNodectl: true})
+	c.succeed(command{Intent: plan.Intent{Verb: plan.Deploy, Application: "web", Rollout: project.Options{Hold: &[]string{"n1"}}}, isNodectl: true})
 	_, err = change.Run(t.Context())
 	require.ErrorIs(t, err, catalog.ErrStale)
 	require.Equal(t, []string{"n1"}, c.history("web").Latest().Strategy.Hold)
@@ -433,7 +433,7 @@ func TestADirectoryPrunesOnlyItsOwnGroups(t *testing.T) {
 func TestAFilesHoldReplacesOnlyThatOfAFile(t *testing.T) {
 	c := newCluster(t)
 	set := func(options string, flag *[]string) string {
-		intent := Intent{Verb: Deploy, Application: "web", Rollout: project.Options{Hold: flag}}
+		intent := plan.Intent{Verb: plan.Deploy, Application: "web", Rollout: project.Options{Hold: flag}}
 		if options != "" {
 			path := filepath.Join(t.TempDir(), "web.bu")
 			require.NoError(t, os.WriteFile(path, []byte(butane(options, "/etc/web", "1")), 0o600))

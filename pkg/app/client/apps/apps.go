@@ -3,7 +3,7 @@
 //	Intent + facts of the cluster --> plan --> show, ask --> run --> judge
 //
 // It runs on the workstation. Propose takes the steps up to the question, and Run the rest. They are the packages facts, plan and run below
-// pkg/app/client, and pkg/app/store/judge. This package has the names that callers need of them.
+// pkg/app/client, and pkg/app/store/judge.
 package apps
 
 import (
@@ -55,9 +55,9 @@ type Client struct {
 
 // A Change is an intent with its plan.
 type Change struct {
-	Plan
+	plan.Plan
 	// Config has the nodes and files that a revision would change. It is set only for a dry run.
-	Config ConfigPlan
+	Config catalog.Plan
 	// Revision would be stored. It is zero if the plan stores no revision.
 	Revision rollout.Revision
 
@@ -99,10 +99,10 @@ func (c *Client) open(ctx context.Context, applications ...string) (*catalog.Cat
 func (c *Client) Close() { c.reader().Close() }
 
 // Plan reads the facts for an intent, and makes its plan. It changes nothing, and prints only warnings.
-func (c *Client) Plan(ctx context.Context, i Intent) (*Change, error) {
+func (c *Client) Plan(ctx context.Context, i plan.Intent) (*Change, error) {
 	i.Words = c.Words
 	r := c.runner()
-	if r.Reader.Catalog == nil && i.Verb == Deploy && !c.Words.OfNodectl { // the documents of a config for nodes may be large
+	if r.Reader.Catalog == nil && i.Verb == plan.Deploy && !c.Words.OfNodectl { // the documents of a config for nodes may be large
 		groups, err := c.open(ctx, i.Application)
 		if err != nil {
 			return nil, err
@@ -129,7 +129,7 @@ func (c *Client) Plan(ctx context.Context, i Intent) (*Change, error) {
 }
 
 // Propose shows the plan for an intent, and fails unless it may run. Nothing has changed when it returns.
-func (c *Client) Propose(ctx context.Context, i Intent) (*Change, error) {
+func (c *Client) Propose(ctx context.Context, i plan.Intent) (*Change, error) {
 	change, err := c.Plan(ctx, i)
 	if err != nil {
 		return nil, err
@@ -151,7 +151,7 @@ func (c *Client) Run(ctx context.Context, change *Change) error {
 	if !change.isConsented {
 		return nil
 	}
-	if err := c.runner().Run(ctx, change.facts, change.Plan); err != nil || change.facts.Intent.Verb != Remove {
+	if err := c.runner().Run(ctx, change.facts, change.Plan); err != nil || change.facts.Intent.Verb != plan.Remove {
 		return err
 	}
 	_, err := c.GiveUp(ctx, change.facts.Intent)
@@ -161,16 +161,14 @@ func (c *Client) Run(ctx context.Context, change *Change) error {
 // Around is for an intent that concerns the whole cluster, and that act carries out. It first shows the plan of each
 // application that the intent touches, and afterwards judges them. A plan that cannot be made holds nothing up, because
 // the rotation of a secret and the removal of a node may be what repairs the cluster.
-func (c *Client) Around(ctx context.Context, i Intent, act func() error) error {
+func (c *Client) Around(ctx context.Context, i plan.Intent, act func() error) error {
 	i.Words = c.Words
 	all, err := c.reader().GatherAll(ctx, i)
 	var changes []*Change
 	for _, found := range all {
 		change := &Change{Plan: plan.Make(found.Facts, found.Intent), facts: found}
 		c.Say("application: " + change.Application)
-		for _, note := range found.Notes {
-			c.Say(note)
-		}
+		c.sayEach("", found.Notes)
 		c.showSteps(change)
 		changes = append(changes, change)
 	}
@@ -187,7 +185,7 @@ func (c *Client) Around(ctx context.Context, i Intent, act func() error) error {
 	if err != nil {
 		c.Warn(fmt.Sprintf("cannot tell what this has done to the applications: %v", err))
 	}
-	if i.Verb == RemoveNode {
+	if i.Verb == plan.RemoveNode {
 		c.reportRemoval(ctx, changes, began)
 		return nil
 	}

@@ -28,22 +28,22 @@ import (
 func newShop(t *testing.T) *cluster {
 	t.Parallel()
 	c := newCluster(t)
-	c.succeed(command{Intent: Intent{Verb: Deploy, Application: "shop", Node: "n1"}, file: new(firstFile())})
+	c.succeed(command{Intent: plan.Intent{Verb: plan.Deploy, Application: "shop", Node: "n1"}, file: new(firstFile())})
 	c.locked(c.write)
-	c.succeed(yes(Intent{Verb: BackUp}))
+	c.succeed(yes(plan.Intent{Verb: plan.BackUp}))
 	c.locked(c.write)
 	c.reset()
 	return c
 }
 
 // yes returns a script's command for shop, with --yes.
-func yes(i Intent) command {
+func yes(i plan.Intent) command {
 	i.Application, i.Yes = "shop", true
 	return command{Intent: i}
 }
 
 func deploy(edit func(*file)) command {
-	cmd := yes(Intent{Verb: Deploy})
+	cmd := yes(plan.Intent{Verb: plan.Deploy})
 	cmd.file = new(firstFile())
 	edit(cmd.file)
 	return cmd
@@ -75,19 +75,19 @@ func (c *cluster) changesNothing(act func()) {
 
 // everyVerb returns commands that can all run after a restore.
 func everyVerb() []command {
-	rename := yes(Intent{Verb: Rename, NewName: "store"})
+	rename := yes(plan.Intent{Verb: plan.Rename, NewName: "store"})
 	rename.file = new(firstFile())
 	return []command{
-		deploy(func(f *file) { f.DB = "2" }), yes(Intent{Verb: Rollback, Revision: 1}), yes(Intent{Verb: Restore}), yes(Intent{Verb: Undo}),
-		yes(Intent{Verb: Move, Node: "n2"}), yes(Intent{Verb: Remove}), rename, yes(Intent{Verb: Stop}), yes(Intent{Verb: Start}),
-		yes(Intent{Verb: Restart}), yes(Intent{Verb: Scale, Replicas: map[string]int{"web": 2}}), yes(Intent{Verb: BackUp}),
-		yes(Intent{Verb: RunJob, Services: []string{"cron"}}), yes(Intent{Verb: Rotate, Secret: "token"}), yes(Intent{Verb: RemoveNode, Node: "n1"}),
+		deploy(func(f *file) { f.DB = "2" }), yes(plan.Intent{Verb: plan.Rollback, Revision: 1}), yes(plan.Intent{Verb: plan.Restore}), yes(plan.Intent{Verb: plan.Undo}),
+		yes(plan.Intent{Verb: plan.Move, Node: "n2"}), yes(plan.Intent{Verb: plan.Remove}), rename, yes(plan.Intent{Verb: plan.Stop}), yes(plan.Intent{Verb: plan.Start}),
+		yes(plan.Intent{Verb: plan.Restart}), yes(plan.Intent{Verb: plan.Scale, Replicas: map[string]int{"web": 2}}), yes(plan.Intent{Verb: plan.BackUp}),
+		yes(plan.Intent{Verb: plan.RunJob, Services: []string{"cron"}}), yes(plan.Intent{Verb: plan.Rotate, Secret: "token"}), yes(plan.Intent{Verb: plan.RemoveNode, Node: "n1"}),
 	}
 }
 
 func TestADryRunChangesNothing(t *testing.T) {
 	c := newShop(t)
-	c.succeed(yes(Intent{Verb: Restore}))
+	c.succeed(yes(plan.Intent{Verb: plan.Restore}))
 	c.reset()
 	for _, cmd := range everyVerb() {
 		cmd.DryRun = true
@@ -98,31 +98,31 @@ func TestADryRunChangesNothing(t *testing.T) {
 
 func TestNothingRunsWithoutConsent(t *testing.T) {
 	c := newShop(t)
-	c.succeed(yes(Intent{Verb: Restore}))
+	c.succeed(yes(plan.Intent{Verb: plan.Restore}))
 	for _, cmd := range everyVerb()[:6] {
-		cmd.Yes, cmd.answer, cmd.NoBackup = false, "no", cmd.Verb == Deploy // a transaction loses nothing
+		cmd.Yes, cmd.answer, cmd.NoBackup = false, "no", cmd.Verb == plan.Deploy // a transaction loses nothing
 		c.changesNothing(func() { c.fail(cmd, "nothing was changed") })
-		if cmd.Verb != Move && cmd.Verb != Rollback { // which lose nothing here
+		if cmd.Verb != plan.Move && cmd.Verb != plan.Rollback { // which lose nothing here
 			cmd.answer = ""
 			c.changesNothing(func() { c.fail(cmd, "add --yes") })
 		}
 	}
-	c.succeed(command{Intent: Intent{Verb: Remove, Application: "shop"}, answer: "yes"})
+	c.succeed(command{Intent: plan.Intent{Verb: plan.Remove, Application: "shop"}, answer: "yes"})
 	require.Empty(t, c.view().Name)
 }
 
 func TestARestoreTakesTheLatestSnapshotOrTheNamedOne(t *testing.T) {
 	c := newShop(t)
-	c.succeed(yes(Intent{Verb: BackUp}))
+	c.succeed(yes(plan.Intent{Verb: plan.BackUp}))
 	c.locked(c.write)
-	c.succeed(yes(Intent{Verb: Restore}))
+	c.succeed(yes(plan.Intent{Verb: plan.Restore}))
 	require.Equal(t, []int{1, 2}, c.view().Rows)
-	c.succeed(yes(Intent{Verb: Undo}))
+	c.succeed(yes(plan.Intent{Verb: plan.Undo}))
 	require.Equal(t, []int{1, 2, 3}, c.view().Rows)
-	c.succeed(yes(Intent{Verb: Restore, Restore: plan.RestoreOptions{Snapshot: c.snapshots[0].ID[:8]}}))
+	c.succeed(yes(plan.Intent{Verb: plan.Restore, Restore: plan.RestoreOptions{Snapshot: c.snapshots[0].ID[:8]}}))
 	require.Equal(t, []int{1}, c.view().Rows)
 	c.changesNothing(func() {
-		c.fail(yes(Intent{Verb: Restore, Restore: plan.RestoreOptions{Snapshot: "ffff"}}), "no snapshot ffff")
+		c.fail(yes(plan.Intent{Verb: plan.Restore, Restore: plan.RestoreOptions{Snapshot: "ffff"}}), "no snapshot ffff")
 	})
 }
 
@@ -132,12 +132,12 @@ func TestARestoreBringsTheImageOfThenAndRunsNoMigration(t *testing.T) {
 	upgrade.NoBackup = true
 	c.succeed(upgrade)
 	c.reset()
-	c.succeed(yes(Intent{Verb: Restore, Restore: plan.RestoreOptions{DataOnly: true}}))
+	c.succeed(yes(plan.Intent{Verb: plan.Restore, Restore: plan.RestoreOptions{DataOnly: true}}))
 	require.Equal(t, *upgrade.file, c.view().file)
 	require.Equal(t, []int{1}, c.view().Rows)
-	c.succeed(yes(Intent{Verb: Move, Node: "n2"}))
+	c.succeed(yes(plan.Intent{Verb: plan.Move, Node: "n2"}))
 	require.Empty(t, c.irreversible)
-	c.succeed(yes(Intent{Verb: Restore}))
+	c.succeed(yes(plan.Intent{Verb: plan.Restore}))
 	require.Equal(t, firstFile(), c.view().file)
 }
 
@@ -156,8 +156,8 @@ func TestASnapshotsOwnCodeRunsOnlyIfItIsTrusted(t *testing.T) {
 			db := &c.snapshots[0].definition.Services[1]
 			require.Equal(t, "db", db.Name)
 			*db = forge(*db)
-			c.changesNothing(func() { c.fail(yes(Intent{Verb: Restore}), "--trust-snapshot") })
-			c.succeed(yes(Intent{Verb: Restore, Restore: plan.RestoreOptions{TrustsSnapshot: true}}))
+			c.changesNothing(func() { c.fail(yes(plan.Intent{Verb: plan.Restore}), "--trust-snapshot") })
+			c.succeed(yes(plan.Intent{Verb: plan.Restore, Restore: plan.RestoreOptions{TrustsSnapshot: true}}))
 			require.Equal(t, []int{1}, c.view().Rows)
 		})
 	}
@@ -167,28 +167,28 @@ func TestTheSnapshotAfterAFailedMigrationIsNotTakenUnasked(t *testing.T) {
 	c := newShop(t)
 	c.locked(func() { c.broken = "web" })
 	c.fail(deploy(func(f *file) { f.Web, f.Migration = "2", "2" }), "failed on n1")
-	c.succeed(yes(Intent{Verb: BackUp}))
-	c.changesNothing(func() { c.fail(yes(Intent{Verb: Restore}), "--snapshot "+c.snapshots[1].ID[:8]) })
+	c.succeed(yes(plan.Intent{Verb: plan.BackUp}))
+	c.changesNothing(func() { c.fail(yes(plan.Intent{Verb: plan.Restore}), "--snapshot "+c.snapshots[1].ID[:8]) })
 }
 
 func TestTheSnapshotOfAnImageThatWasRolledBackIsNotTakenUnasked(t *testing.T) {
 	c := newShop(t)
 	c.succeed(deploy(func(f *file) { f.Web = "2" }))
-	c.succeed(yes(Intent{Verb: BackUp}))
-	c.succeed(yes(Intent{Verb: Rollback}))
+	c.succeed(yes(plan.Intent{Verb: plan.BackUp}))
+	c.succeed(yes(plan.Intent{Verb: plan.Rollback}))
 	c.changesNothing(func() {
-		c.fail(yes(Intent{Verb: Restore}), "rolled back, and that may have changed the data since revision 2")
+		c.fail(yes(plan.Intent{Verb: plan.Restore}), "rolled back, and that may have changed the data since revision 2")
 	})
-	c.succeed(yes(Intent{Verb: BackUp}))
-	c.succeed(yes(Intent{Verb: Restore}))
+	c.succeed(yes(plan.Intent{Verb: plan.BackUp}))
+	c.succeed(yes(plan.Intent{Verb: plan.Restore}))
 }
 
 func TestARestoreNamesTheDataOfARemovedApplicationOnANodeThatIsDown(t *testing.T) {
 	c, f := newShop(t), firstFile()
 	dataNode := c.view().Owner
-	c.succeed(yes(Intent{Verb: Remove}))
+	c.succeed(yes(plan.Intent{Verb: plan.Remove}))
 	c.powerOff(dataNode)
-	restore := yes(Intent{Verb: Restore, Node: nodeNames[(slices.Index(nodeNames, dataNode)+1)%len(nodeNames)]})
+	restore := yes(plan.Intent{Verb: plan.Restore, Node: nodeNames[(slices.Index(nodeNames, dataNode)+1)%len(nodeNames)]})
 	restore.file = &f
 	o := c.do(restore)
 	require.NoError(t, o.err)
@@ -198,9 +198,9 @@ func TestARestoreNamesTheDataOfARemovedApplicationOnANodeThatIsDown(t *testing.T
 func TestARestoreThatDoesNotWorkLeavesTheEarlierData(t *testing.T) {
 	c := newShop(t)
 	c.locked(func() { c.broken = "db" })
-	c.fail(yes(Intent{Verb: Restore}), "have their earlier data again")
+	c.fail(yes(plan.Intent{Verb: plan.Restore}), "have their earlier data again")
 	require.Equal(t, []int{1, 2}, c.view().Rows)
-	c.changesNothing(func() { c.fail(yes(Intent{Verb: Undo}), "no restore to undo") })
+	c.changesNothing(func() { c.fail(yes(plan.Intent{Verb: plan.Undo}), "no restore to undo") })
 }
 
 func TestARestoreIsUndoneOnlyIfARestoredServiceCrashes(t *testing.T) {
@@ -211,10 +211,10 @@ func TestARestoreIsUndoneOnlyIfARestoredServiceCrashes(t *testing.T) {
 		}
 	}
 	c.locked(func() { c.crashed = "db" })
-	c.fail(yes(Intent{Verb: Restore}), "have their earlier data again")
+	c.fail(yes(plan.Intent{Verb: plan.Restore}), "have their earlier data again")
 	require.Equal(t, []int{1, 2}, c.view().Rows)
 	c.locked(func() { c.crashed = "web" })
-	c.fail(yes(Intent{Verb: Restore}), "is restored and in use, but")
+	c.fail(yes(plan.Intent{Verb: plan.Restore}), "is restored and in use, but")
 	require.Equal(t, []int{1}, c.view().Rows)
 	last, err := runs.Task{Group: "shop", Service: "db"}.Read(t.Context(), c.store)
 	require.NoError(t, err)
@@ -223,20 +223,20 @@ func TestARestoreIsUndoneOnlyIfARestoredServiceCrashes(t *testing.T) {
 
 func TestAMoveAndARestoreBringTheDataAndGrantNoOverride(t *testing.T) {
 	c := newShop(t)
-	c.succeed(yes(Intent{Verb: Move, Node: "n2"}))
+	c.succeed(yes(plan.Intent{Verb: plan.Move, Node: "n2"}))
 	require.NotEmpty(t, c.written, "db has written nothing during the copy")
 	require.Equal(t, append([]int{1, 2}, c.written...), c.view().Rows)
 	require.Equal(t, project.Consent{Revision: 2, Arriving: true}, c.nodes["n2"].groups["shop"].services["db"].consent)
-	c.succeed(yes(Intent{Verb: Restore, Node: "n3"}))
+	c.succeed(yes(plan.Intent{Verb: plan.Restore, Node: "n3"}))
 	require.Equal(t, project.Consent{Revision: 3, Arriving: true}, c.nodes["n3"].groups["shop"].services["db"].consent)
 }
 
 func TestDataOnALostNodeComesBackOnlyByARestore(t *testing.T) {
 	c := newShop(t)
-	c.succeed(yes(Intent{Verb: RemoveNode, Node: "n1", NoWait: true}))
-	c.changesNothing(func() { c.fail(yes(Intent{Verb: Move, Node: "n2"}), "restore a backup") })
-	c.changesNothing(func() { c.fail(yes(Intent{Verb: Restore}), "--to NODE") })
-	c.succeed(yes(Intent{Verb: Restore, Node: "n2"}))
+	c.succeed(yes(plan.Intent{Verb: plan.RemoveNode, Node: "n1", NoWait: true}))
+	c.changesNothing(func() { c.fail(yes(plan.Intent{Verb: plan.Move, Node: "n2"}), "restore a backup") })
+	c.changesNothing(func() { c.fail(yes(plan.Intent{Verb: plan.Restore}), "--to NODE") })
+	c.succeed(yes(plan.Intent{Verb: plan.Restore, Node: "n2"}))
 	require.Equal(t, "n2", c.view().Owner)
 	require.Equal(t, []int{1}, c.view().Rows)
 }
@@ -246,12 +246,12 @@ func TestDataIsBackedUpBeforeAChangeThatCannotBeUndone(t *testing.T) {
 	upgrade := deploy(func(f *file) { f.DB = "2" })
 	c.locked(func() { c.backupsFail = true })
 	c.changesNothing(func() { c.fail(upgrade, "--no-backup") })
-	c.changesNothing(func() { c.fail(yes(Intent{Verb: BackUp}), "the repository is full") })
+	c.changesNothing(func() { c.fail(yes(plan.Intent{Verb: plan.BackUp}), "the repository is full") })
 	c.reset()
 	c.succeed(upgrade)
 	require.Equal(t, volume{"data", "1", []int{1, 2}}, c.snapshots[1].data)
 
-	c.succeed(yes(Intent{Verb: Remove}))
+	c.succeed(yes(plan.Intent{Verb: plan.Remove}))
 	upgrade = deploy(func(f *file) { f.DB = "3" })
 	c.changesNothing(func() { c.fail(upgrade, "no backup can be taken") })
 	upgrade.NoBackup = true
@@ -266,14 +266,14 @@ func TestDataIsGivenUpOnlyWithItsOverride(t *testing.T) {
 	c.succeed(cmd)
 	require.Empty(t, c.view().Rows)
 	c.locked(c.write)
-	c.changesNothing(func() { c.fail(yes(Intent{Verb: Rollback}), "would leave its data behind") })
+	c.changesNothing(func() { c.fail(yes(plan.Intent{Verb: plan.Rollback}), "would leave its data behind") })
 }
 
 func TestAFailedRenameBringsTheFormerNameBack(t *testing.T) {
 	c := newShop(t)
 	before := c.view()
 	c.locked(func() { c.broken = "web" })
-	c.fail(command{Intent: Intent{Verb: Rename, Application: "shop", NewName: "store"}, file: &before.file, isNodectl: true}, "runs again with its data")
+	c.fail(command{Intent: plan.Intent{Verb: plan.Rename, Application: "shop", NewName: "store"}, file: &before.file, isNodectl: true}, "runs again with its data")
 	require.Equal(t, before, c.view())
 }
 
@@ -290,7 +290,7 @@ func (w watchedKV) Txn(ctx context.Context) clientv3.Txn {
 
 func TestAMoveOrARestoreStoresNothingWithoutItsClaim(t *testing.T) {
 	c, claim := newShop(t), string(transfer.Claims.At("shop"))
-	move := yes(Intent{Verb: Move, Node: "n2"})
+	move := yes(plan.Intent{Verb: plan.Move, Node: "n2"})
 	move.kv = func(kv clientv3.KV) clientv3.KV {
 		return watchedKV{kv, func() {
 			value, err := keyspace.Key[[]byte](claim).Get(t.Context(), c.store)
@@ -305,7 +305,7 @@ func TestAMoveOrARestoreStoresNothingWithoutItsClaim(t *testing.T) {
 			_, _ = c.store.Delete(ctx, claim) // otherwise the restore succeeds, and the test fails
 		}
 	}
-	for _, cmd := range []command{move, yes(Intent{Verb: Restore})} {
+	for _, cmd := range []command{move, yes(plan.Intent{Verb: plan.Restore})} {
 		require.Error(t, c.do(cmd).err, cmd.Verb)
 		c.settle()
 		require.Equal(t, 1, c.history("shop").Latest().Number)
@@ -327,17 +327,17 @@ func TestARollbackGivesUpAStuckMove(t *testing.T) {
 		}
 	}
 	moved := make(chan error, 1)
-	c.running.Go(func() { moved <- c.do(yes(Intent{Verb: Move, Node: "n2"})).err })
+	c.running.Go(func() { moved <- c.do(yes(plan.Intent{Verb: plan.Move, Node: "n2"})).err })
 	select {
 	case <-isStuck:
 	case err := <-moved:
 		t.Fatal("the move has ended early:", err)
 	}
 	require.Zero(t, c.view().Running["db"])
-	waiting := c.do(yes(Intent{Verb: Stop, DryRun: true}))
+	waiting := c.do(yes(plan.Intent{Verb: plan.Stop, DryRun: true}))
 	require.Contains(t, waiting.output[0], "a move by test has not ended; to give it up, run 'appctl rollback")
 
-	c.succeed(yes(Intent{Verb: Rollback, Revision: 1}))
+	c.succeed(yes(plan.Intent{Verb: plan.Rollback, Revision: 1}))
 	close(goesOn)
 	require.Error(t, <-moved)
 	c.settle()
@@ -350,7 +350,7 @@ func TestARollbackGivesUpAStuckMove(t *testing.T) {
 func TestAPlanDoesNotRunOnAChangedCluster(t *testing.T) {
 	t.Parallel()
 	t.Run("another revision", func(t *testing.T) {
-		c, cmd := newShop(t), yes(Intent{Verb: Remove})
+		c, cmd := newShop(t), yes(plan.Intent{Verb: plan.Remove})
 		cmd.meanwhile = func() { c.succeed(deploy(func(f *file) { f.Web = "2" })) }
 		require.Error(t, c.do(cmd).err)
 		require.Equal(t, "2", c.view().Web)
@@ -390,8 +390,8 @@ func TestAPlanDoesNotRunOnAChangedCluster(t *testing.T) {
 func TestEveryVerbEndsWithTheJudge(t *testing.T) {
 	c := newShop(t)
 	for _, cmd := range []command{
-		deploy(func(f *file) { f.Web = "2" }), yes(Intent{Verb: Rollback}), yes(Intent{Verb: Restore}), yes(Intent{Verb: Undo}), yes(Intent{Verb: Restart}),
-		yes(Intent{Verb: Start}), yes(Intent{Verb: BackUp}), yes(Intent{Verb: Rotate, Secret: "token"}),
+		deploy(func(f *file) { f.Web = "2" }), yes(plan.Intent{Verb: plan.Rollback}), yes(plan.Intent{Verb: plan.Restore}), yes(plan.Intent{Verb: plan.Undo}), yes(plan.Intent{Verb: plan.Restart}),
+		yes(plan.Intent{Verb: plan.Start}), yes(plan.Intent{Verb: plan.BackUp}), yes(plan.Intent{Verb: plan.Rotate, Secret: "token"}),
 	} {
 		cmd.meanwhile = func() { c.report("n1", "shop") }
 		c.fail(cmd, "service web on n1 fails its check")
@@ -403,10 +403,10 @@ func TestOneOfSeveralProxiesIsEnoughExceptForADeploy(t *testing.T) {
 	c := newShop(t)
 	withDomain := deploy(func(f *file) { f.Domain = "a.test" })
 	c.succeed(withDomain)
-	c.succeed(command{Intent: Intent{Verb: SetProxy, Application: ProxyApplication, Yes: true, Proxy: plan.ProxyOptions{Selector: &rollout.Selector{}}}})
+	c.succeed(command{Intent: plan.Intent{Verb: plan.SetProxy, Application: project.ProxyGroup, Yes: true, Proxy: plan.ProxyOptions{Selector: &rollout.Selector{}}}})
 	c.powerOff("n3")
 	c.settle()
-	c.succeed(yes(Intent{Verb: BackUp}))
+	c.succeed(yes(plan.Intent{Verb: plan.BackUp}))
 	c.fail(withDomain, "the proxy is down with its node")
 }
 
@@ -417,19 +417,19 @@ func TestARemovalNeedsConsentAlsoIfTheDefinitionsAreLost(t *testing.T) {
 	for _, document := range documents.Kvs {
 		c.delete(string(document.Key))
 	}
-	require.ErrorContains(t, c.do(command{Intent: Intent{Verb: Remove, Application: "shop"}}).err, "add --yes")
+	require.ErrorContains(t, c.do(command{Intent: plan.Intent{Verb: plan.Remove, Application: "shop"}}).err, "add --yes")
 }
 
 func TestAnOutdatedPlanTakesNoStep(t *testing.T) {
 	c := newShop(t)
 	upgrade, snapshots := deploy(func(f *file) { f.DB = "2" }), len(c.snapshots)
-	upgrade.meanwhile = func() { c.succeed(yes(Intent{Verb: Scale, Replicas: map[string]int{"web": 2}})) }
+	upgrade.meanwhile = func() { c.succeed(yes(plan.Intent{Verb: plan.Scale, Replicas: map[string]int{"web": 2}})) }
 	c.fail(upgrade, "has got revision 2")
 	require.Len(t, c.snapshots, snapshots)
 }
 
 func TestAStopOnlyWarnsOfTheServicesThatNeedTheStoppedOne(t *testing.T) {
-	c, stop := newShop(t), yes(Intent{Verb: Stop, Services: []string{"db"}})
+	c, stop := newShop(t), yes(plan.Intent{Verb: plan.Stop, Services: []string{"db"}})
 	stop.meanwhile = func() { c.report("n1", "shop") }
 	o := c.do(stop)
 	require.NoError(t, o.err)
@@ -439,19 +439,19 @@ func TestAStopOnlyWarnsOfTheServicesThatNeedTheStoppedOne(t *testing.T) {
 func TestAPersonIsAskedBeforeANodeLeavesWithData(t *testing.T) {
 	c := newShop(t)
 	c.changesNothing(func() {
-		c.fail(command{Intent: Intent{Verb: RemoveNode, Node: "n1"}, answer: "no"}, "nothing was changed")
+		c.fail(command{Intent: plan.Intent{Verb: plan.RemoveNode, Node: "n1"}, answer: "no"}, "nothing was changed")
 	})
 }
 
 func TestTheRemovalOfANodeEndsWithTheJudgesWarnings(t *testing.T) {
-	c, removal := newShop(t), yes(Intent{Verb: RemoveNode, Node: "n1"})
+	c, removal := newShop(t), yes(plan.Intent{Verb: plan.RemoveNode, Node: "n1"})
 	o := c.do(removal)
 	require.NoError(t, o.err)
 	require.Contains(t, strings.Join(o.output, "\n"), "service db runs on no node")
 }
 
 func TestAFailedRotationNamesTheWayBack(t *testing.T) {
-	c, rotation := newShop(t), yes(Intent{Verb: Rotate, Secret: "token"})
+	c, rotation := newShop(t), yes(plan.Intent{Verb: plan.Rotate, Secret: "token"})
 	rotation.meanwhile = func() { c.report("n1", "shop") }
 	c.fail(rotation, "'nodectl secret set token' with the earlier value")
 }

@@ -150,12 +150,12 @@ func (c *Client) describeBackups(ctx context.Context, setting *project.ClusterBa
 	}
 	b.HasKubernetes = kubernetes.Exists()
 	isInEffect := setting == c.groups().Backups
-	all, err := c.List(ctx, "", Sized)
+	all, err := c.List(ctx, "", appstatus.Sized)
 	if err != nil {
 		return b, err
 	}
 	for _, app := range all {
-		if app.Name == ProxyApplication || c.groups().InEffect(app.Name).Digest == "" {
+		if app.Name == project.ProxyGroup || c.groups().InEffect(app.Name).Digest == "" {
 			continue
 		}
 		p, err := appstatus.WithData(ctx, c.groups(), app.Name, app.Data)
@@ -240,9 +240,7 @@ func (c *Client) SetBackups(ctx context.Context, i BackupsIntent) (services map[
 		return nil, err
 	}
 	change := plan.BackupsChange{Now: c.groups().Backups, Wanted: setting, Yes: i.Yes}
-	for _, risk := range change.Risks() {
-		c.Say("risk: " + risk)
-	}
+	c.sayEach("risk: ", change.Risks())
 	if i.DryRun {
 		return nil, nil
 	}
@@ -306,7 +304,7 @@ func (c *Client) tryDestination(ctx context.Context, setting project.ClusterBack
 		return errors.New("no replica is up to try the destination; see 'nodectl nodes'")
 	}
 	for _, node := range nodes {
-		_, err := sessions.Call(ctx, ProxyApplication, node, requestToOpen(setting.For(project.CheckName)))
+		_, err := sessions.Call(ctx, project.ProxyGroup, node, requestToOpen(setting.For(project.CheckName)))
 		if err != nil {
 			return fmt.Errorf("cannot use the destination from %w", err)
 		}
@@ -324,7 +322,7 @@ func (c *Client) createSharedRepositories(ctx context.Context, setting project.C
 		if len(nodes) < 2 || up < 0 {
 			continue
 		}
-		if _, err := sessions.Call(ctx, ProxyApplication, nodes[up], requestToOpen(setting.For(application))); err != nil {
+		if _, err := sessions.Call(ctx, project.ProxyGroup, nodes[up], requestToOpen(setting.For(application))); err != nil {
 			return fmt.Errorf("cannot use the repository of %s from %w", application, err)
 		}
 	}

@@ -335,7 +335,7 @@ func missing(rows, list []int) []int {
 
 // A command is one call of appctl or nodectl.
 type command struct {
-	Intent
+	plan.Intent
 	file      *file
 	isNodectl bool
 	answer    string // of a person, "yes" or "no"; a script has none
@@ -381,7 +381,7 @@ func (c *cluster) do(cmd command) (o outcome) {
 		client.Store = c.kvd.Client()
 		client.Store.KV = cmd.kv(client.Store.KV)
 	}
-	if cmd.Verb == Restart {
+	if cmd.Verb == plan.Restart {
 		cmd.Timeout = time.Second
 	}
 	if cmd.meanwhile == nil {
@@ -391,7 +391,7 @@ func (c *cluster) do(cmd command) (o outcome) {
 		cmd.Source = Source{Files: []string{filepath.Join(c.t.TempDir(), "compose.yaml")}, Log: io.Discard}
 		require.NoError(c.t, os.WriteFile(cmd.Source.Files[0], encode(source{*cmd.file, c.dataNode}), 0o600))
 	}
-	if cmd.Verb == Rotate || cmd.Verb == RemoveNode {
+	if cmd.Verb == plan.Rotate || cmd.Verb == plan.RemoveNode {
 		c.around(ctx, client, cmd, &o)
 		return o
 	}
@@ -414,14 +414,14 @@ func (c *cluster) around(ctx context.Context, client *Client, cmd command, o *ou
 	}
 	o.err = client.Around(ctx, cmd.Intent, func() error {
 		cmd.meanwhile()
-		if cmd.Verb == RemoveNode {
+		if cmd.Verb == plan.RemoveNode {
 			c.powerOff(cmd.Node)
 			c.delete(layout.Nodes + cmd.Node)
 			c.delete(layout.Progress + cmd.Node)
 		}
 		c.locked(func() {
 			c.effects++
-			if cmd.Verb == RemoveNode {
+			if cmd.Verb == plan.RemoveNode {
 				delete(c.nodes, cmd.Node)
 			} else {
 				c.interrupted["web"] = true // which uses the secret

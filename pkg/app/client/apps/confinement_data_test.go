@@ -1,6 +1,10 @@
 package apps
 
-import "testing"
+import (
+	"testing"
+
+	"github.com/corebox-os/corebox/pkg/app/client/plan"
+)
 
 func TestConfinementFollowsTheDataOfACopy(t *testing.T) {
 	c := newShopWithSpare(t)
@@ -9,12 +13,12 @@ func TestConfinementFollowsTheDataOfACopy(t *testing.T) {
 	c.succeed(copyOfShop())
 	removeAndDeploy := func(as, adopting string) {
 		t.Helper()
-		c.succeed(command{Intent: Intent{Verb: Remove, Application: again.Application, Yes: true}})
+		c.succeed(command{Intent: plan.Intent{Verb: plan.Remove, Application: again.Application, Yes: true}})
 		again.Application, again.Overrides.Adopt = as, adopting
 		c.succeed(again)
 		c.requireConfined(t, as, "all")
 	}
-	c.succeed(command{Intent: Intent{Verb: Rename, Application: "staging", NewName: "trial", Yes: true}, file: again.file, isNodectl: true})
+	c.succeed(command{Intent: plan.Intent{Verb: plan.Rename, Application: "staging", NewName: "trial", Yes: true}, file: again.file, isNodectl: true})
 	c.requireConfined(t, "trial", "all")
 	again.Application = "trial"
 	removeAndDeploy("trial", "")

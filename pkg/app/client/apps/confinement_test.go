@@ -6,6 +6,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/corebox-os/corebox/pkg/app/client/catalog"
+	"github.com/corebox-os/corebox/pkg/app/client/plan"
 	"github.com/corebox-os/corebox/pkg/cluster/registry"
 	"github.com/corebox-os/corebox/pkg/model/layout"
 )
@@ -47,9 +48,9 @@ func TestACopyStaysConfinedUntilItsFileOpensIt(t *testing.T) {
 	c.succeed(deployOfStaging(func(*file) {}))
 	c.requireConfined(t, "staging", "none")
 	require.Contains(t, c.outputOf(copyOfShop()), "risk: db, web, cron can no longer connect")
-	back := ofStaging(yes(Intent{Verb: Rollback, Revision: 1}))
+	back := ofStaging(yes(plan.Intent{Verb: plan.Rollback, Revision: 1}))
 	for _, cmd := range []command{
-		deployOfStaging(func(f *file) { f.Web = "2" }), back, ofStaging(yes(Intent{Verb: Stop})), ofStaging(yes(Intent{Verb: Start})),
+		deployOfStaging(func(f *file) { f.Web = "2" }), back, ofStaging(yes(plan.Intent{Verb: plan.Stop})), ofStaging(yes(plan.Intent{Verb: plan.Start})),
 	} {
 		require.Contains(t, c.outputOf(cmd), "'x-corebox: {confined: false}' opens it")
 		c.requireConfined(t, "staging", "all")
@@ -65,16 +66,16 @@ func TestACopyStaysConfinedUntilItsFileOpensIt(t *testing.T) {
 	c.requireConfined(t, "staging", "none")
 
 	c.succeed(deployOfStaging(func(*file) {}))
-	c.succeed(ofStaging(yes(Intent{Verb: Remove})))
+	c.succeed(ofStaging(yes(plan.Intent{Verb: plan.Remove})))
 	c.succeed(deployOfStaging(func(*file) {}))
 	c.requireConfined(t, "staging", "all") // it has found its data again
-	c.succeed(command{Intent: Intent{Verb: Rename, Application: "staging", NewName: "trial", Yes: true}, file: opening.file, isNodectl: true})
+	c.succeed(command{Intent: plan.Intent{Verb: plan.Rename, Application: "staging", NewName: "trial", Yes: true}, file: opening.file, isNodectl: true})
 	c.requireConfined(t, "trial", "none")
 }
 
 func TestTheUndoOfACopyEndsItsConfinement(t *testing.T) {
 	c := newShopWithSpare(t)
-	undo := ofStaging(yes(Intent{Verb: Undo}))
+	undo := ofStaging(yes(plan.Intent{Verb: plan.Undo}))
 	c.succeed(deployOfStaging(func(*file) {}))
 	c.succeed(copyOfShop())
 	c.succeed(undo)
@@ -89,15 +90,15 @@ func TestWhatIsNoCopyIsNotConfined(t *testing.T) {
 	c := newShopWithSpare(t)
 	c.setBackups()
 	c.succeed(deploy(func(f *file) { f.Repository = "" }))
-	c.succeed(yes(Intent{Verb: BackUp}))
+	c.succeed(yes(plan.Intent{Verb: plan.BackUp}))
 	c.succeed(firstCopy(func(*file) {}))
-	c.succeed(ofStaging(yes(Intent{Verb: BackUp})))
+	c.succeed(ofStaging(yes(plan.Intent{Verb: plan.BackUp})))
 	back := restoreOf("")
 	back.Restore.From = "staging"
 	c.succeed(back)
 	c.requireConfined(t, "shop", "none")
 
-	c.succeed(yes(Intent{Verb: Remove}))
+	c.succeed(yes(plan.Intent{Verb: plan.Remove}))
 	c.succeed(deployOfStaging(func(f *file) { f.Web = "2" }))
 	c.requireConfined(t, "staging", "all")
 	successor := firstCopy(func(*file) {})

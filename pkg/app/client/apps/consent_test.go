@@ -20,9 +20,9 @@ import (
 
 // A consentCase is a command, and the consent that it needs.
 type consentCase struct {
-	verb     Verb   // empty for a command that has no Intent
-	needsYes string // the risk for which a script is refused without --yes, if any
-	asks     bool   // a person at a terminal is asked
+	verb     plan.Verb // empty for a command that has no Intent
+	needsYes string    // the risk for which a script is refused without --yes, if any
+	asks     bool      // a person at a terminal is asked
 	// try reports whether the command has gone on.
 	try func(client *Client, yes, isDryRun bool) (bool, error)
 }
@@ -32,15 +32,15 @@ func (c *cluster) everyConsent() map[string]consentCase {
 	of := func(cmd command, asks bool, needsYes string) consentCase {
 		return consentCase{cmd.Verb, needsYes, asks, c.proposing(cmd)}
 	}
-	rename, removeGroup := yes(Intent{Verb: Rename, NewName: "store"}), yes(Intent{Verb: Remove})
+	rename, removeGroup := yes(plan.Intent{Verb: plan.Rename, NewName: "store"}), yes(plan.Intent{Verb: plan.Remove})
 	rename.file, rename.isNodectl, removeGroup.isNodectl = deploySite("1").file, true, true
 	upgrade, convert := deploySite("1"), deploySite("1")
 	upgrade.file.DB, convert.file.DB, convert.Database = "2", "2", "db"
 	unsaved := upgrade
 	unsaved.NoBackup = true
-	unsavedGroup, restoreGroup := unsaved, yes(Intent{Verb: Restore})
+	unsavedGroup, restoreGroup := unsaved, yes(plan.Intent{Verb: plan.Restore})
 	unsavedGroup.isNodectl, restoreGroup.isNodectl = true, true
-	moveProxy := command{Intent: Intent{Verb: SetProxy, Application: ProxyApplication, Proxy: plan.ProxyOptions{Node: "n2"}}}
+	moveProxy := command{Intent: plan.Intent{Verb: plan.SetProxy, Application: project.ProxyGroup, Proxy: plan.ProxyOptions{Node: "n2"}}}
 	keeping := func(repository, daily string) *Destination {
 		return &Destination{Repository: repository, Password: "a long password", Keep: map[string]string{"daily": daily}}
 	}
@@ -50,24 +50,24 @@ func (c *cluster) everyConsent() map[string]consentCase {
 		"the same with --no-backup":             of(unsaved, true, "cannot be undone"),
 		"deploy --upgrade-database":             of(convert, true, "upgrade the database"),
 		"deploy without the domain":             of(deploy(func(*file) {}), true, "a.test"),
-		"rollback":                              of(yes(Intent{Verb: Rollback, Revision: 1}), true, "a.test"),
-		"restore":                               of(yes(Intent{Verb: Restore}), true, "replaces"),
-		"restore --undo":                        of(yes(Intent{Verb: Undo}), true, "replaces"),
-		"rm":                                    of(yes(Intent{Verb: Remove}), true, "removes"),
-		"move":                                  of(yes(Intent{Verb: Move, Node: "n2"}), true, ""),
-		"stop":                                  of(yes(Intent{Verb: Stop}), false, ""),
-		"scale":                                 of(yes(Intent{Verb: Scale, Replicas: map[string]int{"web": 0}}), false, ""),
-		"start":                                 of(yes(Intent{Verb: Start}), false, ""),
-		"restart":                               of(yes(Intent{Verb: Restart}), false, ""),
-		"backup":                                of(yes(Intent{Verb: BackUp}), false, ""),
+		"rollback":                              of(yes(plan.Intent{Verb: plan.Rollback, Revision: 1}), true, "a.test"),
+		"restore":                               of(yes(plan.Intent{Verb: plan.Restore}), true, "replaces"),
+		"restore --undo":                        of(yes(plan.Intent{Verb: plan.Undo}), true, "replaces"),
+		"rm":                                    of(yes(plan.Intent{Verb: plan.Remove}), true, "removes"),
+		"move":                                  of(yes(plan.Intent{Verb: plan.Move, Node: "n2"}), true, ""),
+		"stop":                                  of(yes(plan.Intent{Verb: plan.Stop}), false, ""),
+		"scale":                                 of(yes(plan.Intent{Verb: plan.Scale, Replicas: map[string]int{"web": 0}}), false, ""),
+		"start":                                 of(yes(plan.Intent{Verb: plan.Start}), false, ""),
+		"restart":                               of(yes(plan.Intent{Verb: plan.Restart}), false, ""),
+		"backup":                                of(yes(plan.Intent{Verb: plan.BackUp}), false, ""),
 		"https --node":                          of(moveProxy, true, "can interrupt a.test"),
-		"run-job":                               of(yes(Intent{Verb: RunJob, Services: []string{"cron"}}), false, ""),
+		"run-job":                               of(yes(plan.Intent{Verb: plan.RunJob, Services: []string{"cron"}}), false, ""),
 		"nodectl group rename":                  of(rename, false, ""),
 		"nodectl group delete":                  of(removeGroup, true, "removes"),
 		"nodectl group set of an image on data": of(unsavedGroup, true, "cannot be undone"),
 		"nodectl group restore":                 of(restoreGroup, true, "replaces"),
-		"nodectl secret set":                    of(yes(Intent{Verb: Rotate, Secret: "token"}), false, ""),
-		"nodectl remove":                        of(yes(Intent{Verb: RemoveNode, Node: "n1"}), true, ""),
+		"nodectl secret set":                    of(yes(plan.Intent{Verb: plan.Rotate, Secret: "token"}), false, ""),
+		"nodectl remove":                        of(yes(plan.Intent{Verb: plan.RemoveNode, Node: "n1"}), true, ""),
 		"backups --off":                         {needsYes: "ends the cluster's backups", asks: true, try: c.settingBackups(nil)},
 		"backups elsewhere":                     {needsYes: "leaves the earlier snapshots behind", asks: true, try: c.settingBackups(keeping("s3:other", "7"))},
 		"backups with a shorter retention":      {needsYes: "keeps fewer snapshots", asks: true, try: c.settingBackups(keeping("s3:all", "6"))},
@@ -84,7 +84,7 @@ func (c *cluster) proposing(cmd command) func(*Client, bool, bool) (bool, error)
 	}
 	return func(client *Client, yes, isDryRun bool) (hasGoneOn bool, err error) {
 		cmd.Yes, cmd.DryRun, client.Words.OfNodectl = yes, isDryRun, cmd.isNodectl
-		if cmd.Verb == Rotate || cmd.Verb == RemoveNode {
+		if cmd.Verb == plan.Rotate || cmd.Verb == plan.RemoveNode {
 			errActed := errors.New("it has acted")
 			err = client.Around(c.t.Context(), cmd.Intent, func() error { return errActed })
 			if errors.Is(err, errActed) {
@@ -112,10 +112,10 @@ func (c *cluster) settingBackups(to *Destination) func(*Client, bool, bool) (boo
 
 func TestEveryVerbWithAndWithoutItsConsent(t *testing.T) {
 	c := newSite(t)
-	c.succeed(yes(Intent{Verb: BackUp}))
-	c.succeed(yes(Intent{Verb: Restore}))
+	c.succeed(yes(plan.Intent{Verb: plan.BackUp}))
+	c.succeed(yes(plan.Intent{Verb: plan.Restore}))
 	// Apply and Relabel have their own tests. Nobody types the others.
-	listed := []Verb{Apply, Relabel, plan.AutoUpdate, plan.MovedIn, plan.Resettle}
+	listed := []plan.Verb{plan.Apply, plan.Relabel, plan.AutoUpdate, plan.MovedIn, plan.Resettle}
 	for name, want := range c.everyConsent() {
 		listed = append(listed, want.verb)
 		t.Run(name, func(t *testing.T) { c.checkConsent(t, want) })
@@ -153,17 +153,17 @@ func (c *cluster) checkConsent(t *testing.T, want consentCase) {
 }
 
 // declaredVerbs reads the constants of package plan.
-func declaredVerbs(t *testing.T) (all []Verb) {
-	_, dir, _ := strings.Cut(reflect.TypeFor[Verb]().PkgPath(), "/pkg/app/client/")
+func declaredVerbs(t *testing.T) (all []plan.Verb) {
+	_, dir, _ := strings.Cut(reflect.TypeFor[plan.Verb]().PkgPath(), "/pkg/app/client/")
 	names, err := filepath.Glob(filepath.Join("..", dir, "*.go"))
 	require.NoError(t, err)
 	for _, name := range names {
 		text, err := os.ReadFile(name)
 		require.NoError(t, err)
 		for _, match := range regexp.MustCompile(`\w +Verb += "(.+?)"`).FindAllSubmatch(text, -1) {
-			all = append(all, Verb(match[1]))
+			all = append(all, plan.Verb(match[1]))
 		}
 	}
-	require.Contains(t, all, Deploy)
+	require.Contains(t, all, plan.Deploy)
 	return all
 }

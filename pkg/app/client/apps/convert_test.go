@@ -7,6 +7,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/corebox-os/corebox/pkg/app/backup/transfer"
+	"github.com/corebox-os/corebox/pkg/app/client/plan"
 )
 
 func conversion() command {
@@ -39,7 +40,7 @@ func TestTheUpgradeOfADatabaseKeepsAllRowsAndCanBeUndone(t *testing.T) {
 	c.changesNothing(func() { c.says(conversion(), "--upgrade-database has no effect") })
 
 	c.locked(c.write)
-	c.succeed(yes(Intent{Verb: Undo}))
+	c.succeed(yes(plan.Intent{Verb: plan.Undo}))
 	require.Equal(t, want, c.view())
 }
 

@@ -7,6 +7,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/corebox-os/corebox/pkg/app/backup/transfer"
+	"github.com/corebox-os/corebox/pkg/app/client/plan"
 	"github.com/corebox-os/corebox/pkg/cluster/registry"
 	"github.com/corebox-os/corebox/pkg/model/layout"
 	"github.com/corebox-os/corebox/pkg/model/project"
@@ -68,7 +69,7 @@ func TestACopyGetsOnlyTheData(t *testing.T) {
 	require.Contains(t, c.irreversible, "migrate", "the data may be older than the copy's code")
 	require.Regexp(t, `^restore db from snapshot \w{8} of shop, in place of revision 1$`, c.history("staging").Latest().Note)
 	require.Equal(t, []int{1}, c.rowsOn("n2"))
-	c.succeed(ofStaging(yes(Intent{Verb: Undo})))
+	c.succeed(ofStaging(yes(plan.Intent{Verb: plan.Undo})))
 	require.Equal(t, []int{1, 4}, c.rowsOn("n2"))
 	require.Equal(t, []int{1, 2, 3}, c.rowsOn("n1"))
 	require.Equal(t, shop, c.history("shop"))
@@ -100,16 +101,16 @@ func TestACopyFromTheClustersBackups(t *testing.T) {
 	c := newShop(t)
 	c.setBackups()
 	c.succeed(deploy(func(f *file) { f.Repository, f.HasUploads = "", true }))
-	c.succeed(yes(Intent{Verb: BackUp, Services: []string{"db"}}))
+	c.succeed(yes(plan.Intent{Verb: plan.BackUp, Services: []string{"db"}}))
 	require.Contains(t, c.outputOf(firstCopy(func(*file) {})), "service web has data only in shop")
 	require.Equal(t, []int{1, 2}, c.rowsOn("n2"))
 	want := project.ClusterBackup{Backup: project.Backup{Repository: "s3:all"}, Password: "secret"}.For("shop")
 	require.Equal(t, want.Environment, c.fetches[0].Services[0].Tasks().Backup.Environment)
 
 	c.locked(c.write)
-	c.succeed(ofStaging(yes(Intent{Verb: BackUp})))
+	c.succeed(ofStaging(yes(plan.Intent{Verb: plan.BackUp})))
 	require.Equal(t, "s3:all/staging", c.snapshots[2].repository)
-	c.succeed(yes(Intent{Verb: Remove}))
+	c.succeed(yes(plan.Intent{Verb: plan.Remove}))
 	c.succeed(copyOfShop())
 	require.Equal(t, []int{1, 2}, c.rowsOn("n2"), "the backups outlast their application")
 	c.succeed(ofStaging(restoreOf("")))

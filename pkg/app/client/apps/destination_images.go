@@ -9,6 +9,7 @@ import (
 	"github.com/corebox-os/corebox/pkg/app/backup/savedcluster"
 	"github.com/corebox-os/corebox/pkg/app/client/catalog"
 	"github.com/corebox-os/corebox/pkg/app/client/plan"
+	"github.com/corebox-os/corebox/pkg/base/lists"
 	"github.com/corebox-os/corebox/pkg/model/project"
 )
 
@@ -21,9 +22,7 @@ func (r *SavedCluster) imagesOf(name string) (all []plan.PulledImage) {
 	services, _ := g.Services() // the plan reports that
 	for _, image := range savedcluster.PulledImages(services...) {
 		one := plan.PulledImage{Image: image, Lookup: r.lookups[savedcluster.ImageKey(name, image)]}
-		if at := slices.IndexFunc(g.Images, func(i savedcluster.Image) bool { return i.Key == savedcluster.ImageKey(name, image) }); at >= 0 {
-			one.Copy = g.Images[at]
-		}
+		one.Copy = lists.First(g.Images, func(i savedcluster.Image) bool { return i.Key == savedcluster.ImageKey(name, image) })
 		all = append(all, one)
 	}
 	return all

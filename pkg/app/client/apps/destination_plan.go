@@ -11,6 +11,7 @@ import (
 	"github.com/corebox-os/corebox/pkg/app/backup/transfer"
 	"github.com/corebox-os/corebox/pkg/app/client/catalog"
 	"github.com/corebox-os/corebox/pkg/app/client/plan"
+	"github.com/corebox-os/corebox/pkg/base/lists"
 	"github.com/corebox-os/corebox/pkg/control/rollout"
 )
 
@@ -51,9 +52,7 @@ func (r *SavedCluster) Plan(to plan.Successor, o RecoveryOptions) (plan.Recovery
 	if at := savedcluster.ReplacedAt(r.others, c.ID); at.After(r.Snapshot.Time) {
 		lost.Replaced = at
 	}
-	for _, a := range c.Replaces {
-		lost.Ancestors = append(lost.Ancestors, a.ID)
-	}
+	lost.Ancestors = lists.Map(c.Replaces, func(a savedcluster.Ancestor) string { return a.ID })
 	for _, n := range c.Nodes {
 		lost.Nodes = append(lost.Nodes, plan.LostNode{Name: n.Name, Architecture: c.Architecture, Labels: n.Labels, IsReplica: n.IsReplica})
 	}

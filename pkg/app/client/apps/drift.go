@@ -176,9 +176,7 @@ func (c *Client) ReadDrift(ctx context.Context, groups ...string) DriftReport {
 	if err != nil {
 		c.Warn(fmt.Sprintf("cannot ask the nodes for drift: %v", err))
 	}
-	for _, line := range report.Unknown {
-		c.Warn(line)
-	}
+	c.warnEach(report.Unknown)
 	c.warnOfStrays(ctx, report.nodes, groups)
 	return report
 }
@@ -191,18 +189,14 @@ func (c *Client) warnOfStrays(ctx context.Context, nodes []registry.Node, groups
 			strays.Addf(response.Node, "%s, and is in no config; remove it there, or add it to a group", stray)
 		}
 	}
-	for _, line := range strays.Lines() {
-		c.Warn(line)
-	}
+	c.warnEach(strays.Lines())
 }
 
 // ShowDrift returns those among some groups that have any.
 func (c *Client) ShowDrift(report DriftReport, groups ...string) (drifting []string) {
 	for _, group := range groups {
 		lines := report.Lines(group)
-		for _, line := range lines {
-			c.Say(group + ": drift on " + line)
-		}
+		c.sayEach(group+": drift on ", lines)
 		if len(lines) > 0 {
 			drifting = append(drifting, group)
 		}

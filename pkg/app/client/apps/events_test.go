@@ -5,6 +5,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/corebox-os/corebox/pkg/app/client/plan"
 	clusterevents "github.com/corebox-os/corebox/pkg/cluster/events"
 )
 
@@ -12,10 +13,10 @@ func TestABackupByHandIsOKOnlyIfItHasSucceeded(t *testing.T) {
 	c := newShop(t)
 	_, before, err := clusterevents.List(t.Context(), c.store)
 	require.NoError(t, err)
-	c.succeed(yes(Intent{Verb: BackUp}))
+	c.succeed(yes(plan.Intent{Verb: plan.BackUp}))
 	c.locked(func() { c.backupsFail = true })
 	client := c.newClient()
-	change, err := client.Propose(t.Context(), Intent{Verb: BackUp, Application: "shop", Yes: true})
+	change, err := client.Propose(t.Context(), plan.Intent{Verb: plan.BackUp, Application: "shop", Yes: true})
 	require.NoError(t, err)
 	require.Error(t, client.Run(t.Context(), change))
 

@@ -11,12 +11,13 @@ import (
 
 	"github.com/corebox-os/corebox/pkg/app/export"
 	"github.com/corebox-os/corebox/pkg/base/quote"
+	"github.com/corebox-os/corebox/pkg/model/project"
 )
 
 // Export writes the project of an application's revision in effect to a directory, which must be empty or not exist.
 // It then reads that as a deploy would, and fails if a service would change.
 func (c *Client) Export(ctx context.Context, name, dir string) error {
-	if name == ProxyApplication {
+	if name == project.ProxyGroup {
 		return fmt.Errorf("%s is the proxy for HTTPS, which has no project; 'appctl https' shows its settings", name)
 	}
 	if err := export.CheckDir(dir); err != nil {

@@ -16,6 +16,7 @@ import (
 
 	"github.com/corebox-os/corebox/pkg/app/client/catalog"
 	"github.com/corebox-os/corebox/pkg/app/client/nodeapi"
+	"github.com/corebox-os/corebox/pkg/app/client/plan"
 	"github.com/corebox-os/corebox/pkg/cluster/keyspace"
 	"github.com/corebox-os/corebox/pkg/cluster/registry"
 	"github.com/corebox-os/corebox/pkg/cluster/secret"
@@ -66,7 +67,7 @@ func TestAFencedClientStoresNothingOnceFollowingHasChanged(t *testing.T) {
 	c := newCluster(t)
 	c.mustApply(directory{"a.bu": butane("", "/etc/a", "a")}, ApplyRequest{}, "a 1 rolled out")
 	client, fenced := c.nodectl(), following.Settings.Fence(t.Context(), 0)
-	change, err := client.Propose(fenced, Intent{Verb: Remove, Application: "a", Yes: true})
+	change, err := client.Propose(fenced, plan.Intent{Verb: plan.Remove, Application: "a", Yes: true})
 	require.NoError(t, err)
 	require.NoError(t, following.Settings.Set(t.Context(), c.store, gitsource.Settings{URL: "https://git.test/fleet"}))
 	require.ErrorIs(t, client.Run(fenced, change), keyspace.ErrFenced)
@@ -147,7 +148,7 @@ func TestADeployByHandNeedsConsentToIgnoreTheSecretsOfACommit(t *testing.T) {
 
 	file := filepath.Join(t.TempDir(), "compose.yaml")
 	require.NoError(t, os.WriteFile(file, []byte(blogWith("2")["blog.yaml"]), 0o600))
-	_, err = c.nodectl().Propose(t.Context(), Intent{Verb: Deploy, Application: "blog", Source: Source{Files: []string{file}, Log: io.Discard}})
+	_, err = c.nodectl().Propose(t.Context(), plan.Intent{Verb: plan.Deploy, Application: "blog", Source: Source{Files: []string{file}, Log: io.Discard}})
 	require.ErrorContains(t, err, refusal)
 
 	c.delete(layout.SecretIndex + "blog.env")

@@ -10,6 +10,7 @@ import (
 
 	"github.com/corebox-os/corebox/pkg/app/console"
 	"github.com/corebox-os/corebox/pkg/app/portforward"
+	"github.com/corebox-os/corebox/pkg/base/lists"
 )
 
 // A Forward is one use of `appctl forward`.
@@ -83,10 +84,7 @@ func (f *Forward) open(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	var request console.Request
-	for _, p := range f.Ports {
-		request.Ports = append(request.Ports, p.Remote)
-	}
+	request := console.Request{Ports: lists.Map(f.Ports, func(p Port) uint16 { return p.Remote })}
 	input, toNode := io.Pipe()
 	fromNode, output := io.Pipe()
 	link := &portforward.Link{Out: toNode, Refused: func(reason string) { f.Warnf("%s", reason) }}

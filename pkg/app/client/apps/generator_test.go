@@ -14,15 +14,16 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/corebox-os/corebox/pkg/app/client/plan"
 	"github.com/corebox-os/corebox/pkg/app/store/records"
 	"github.com/corebox-os/corebox/pkg/control/rollout"
 	"github.com/corebox-os/corebox/pkg/testbed/need"
 )
 
 // verbs has those of one history, in which they come in any order. The removal of a node ends it.
-var verbs = []Verb{
-	Deploy, Deploy, Deploy, Deploy, Deploy, Deploy, Rollback, Rollback, Rollback, Restore, Restore, Restore, Undo, Undo, Move, Move, Move,
-	Rename, Stop, Start, Start, Restart, Scale, Remove, BackUp, BackUp, RunJob, Rotate,
+var verbs = []plan.Verb{
+	plan.Deploy, plan.Deploy, plan.Deploy, plan.Deploy, plan.Deploy, plan.Deploy, plan.Rollback, plan.Rollback, plan.Rollback, plan.Restore, plan.Restore, plan.Restore, plan.Undo, plan.Undo, plan.Move, plan.Move, plan.Move,
+	plan.Rename, plan.Stop, plan.Start, plan.Start, plan.Restart, plan.Scale, plan.Remove, plan.BackUp, plan.BackUp, plan.RunJob, plan.Rotate,
 }
 
 // TestAnyHistoryOfAnApplication gives each seed a new cluster, and one command after the other, or two at once.
@@ -50,7 +51,7 @@ func TestAnyHistoryOfAnApplication(t *testing.T) {
 	if testing.Short() || t.Failed() {
 		return
 	}
-	for _, verb := range append(slices.Clone(verbs), RemoveNode) {
+	for _, verb := range append(slices.Clone(verbs), plan.RemoveNode) {
 		require.Positive(t, counts.counts[string(verb)+" done"], "no %s has succeeded, so the run has not tested it", verb)
 	}
 }
@@ -106,25 +107,25 @@ func runHistory(t *testing.T, seed uint64, counts *tally) {
 		o.setBackups()
 		o.file.Repository = ""
 	}
-	o.take(step{commands: []command{{Intent: Intent{Verb: Deploy, Application: o.name}, file: new(o.file)}}})
+	o.take(step{commands: []command{{Intent: plan.Intent{Verb: plan.Deploy, Application: o.name}, file: new(o.file)}}})
 	require.Equal(t, o.file, o.view().file)
-	o.take(step{commands: []command{{Intent: Intent{Verb: BackUp, Application: o.name}}}})
+	o.take(step{commands: []command{{Intent: plan.Intent{Verb: plan.BackUp, Application: o.name}}}})
 	for _, at := range o.random.Perm(len(verbs)) {
-		if o.view().Name == "" && !o.take(o.next(pick(o.random, Deploy, Rollback, Restore))) {
+		if o.view().Name == "" && !o.take(o.next(pick(o.random, plan.Deploy, plan.Rollback, plan.Restore))) {
 			return
 		}
 		if !o.take(o.next(verbs[at])) {
 			return
 		}
 	}
-	o.take(step{commands: []command{{Intent: Intent{Verb: RemoveNode, Node: pick(o.random, nodeNames...), DryRun: o.chance(4)}, isNodectl: true}}})
+	o.take(step{commands: []command{{Intent: plan.Intent{Verb: plan.RemoveNode, Node: pick(o.random, nodeNames...), DryRun: o.chance(4)}, isNodectl: true}}})
 }
 
 func pick[T any](random *rand.Rand, all ...T) T { return all[random.IntN(len(all))] }
 
 func (o *operator) chance(oneIn int) bool { return o.random.IntN(oneIn) == 0 }
 
-func (o *operator) next(verb Verb) step {
+func (o *operator) next(verb plan.Verb) step {
 	s := step{commands: []command{o.command(verb)}, node: pick(o.random, nodeNames...)}
 	switch {
 	case o.chance(4):
@@ -135,8 +136,8 @@ func (o *operator) next(verb Verb) step {
 	return s
 }
 
-func (o *operator) command(verb Verb) command {
-	cmd := command{Intent: Intent{Verb: verb, Application: o.name, DryRun: o.chance(10), NoBackup: o.chance(10)}, isNodectl: o.chance(3)}
+func (o *operator) command(verb plan.Verb) command {
+	cmd := command{Intent: plan.Intent{Verb: verb, Application: o.name, DryRun: o.chance(10), NoBackup: o.chance(10)}, isNodectl: o.chance(3)}
 	cmd.Yes = cmd.isNodectl
 	if !cmd.isNodectl {
 		cmd.answer = pick(o.random, "", "", "", "yes", "yes", "no")
@@ -144,18 +145,18 @@ func (o *operator) command(verb Verb) command {
 	}
 	o.serial++
 	switch verb {
-	case Deploy:
+	case plan.Deploy:
 		cmd.file = new(o.edit(o.edit(o.file)))
 		if cmd.file.Volume != o.file.Volume && o.chance(2) {
 			cmd.Overrides.EmptyVolumes = []string{"db"}
 		} else if cmd.file.DB != o.file.DB && !cmd.isNodectl && o.chance(3) {
 			cmd.Database = "db"
 		}
-	case Rollback:
+	case plan.Rollback:
 		if o.chance(2) {
 			cmd.Revision = max(1, o.history(o.name).Latest().Number-o.random.IntN(5))
 		}
-	case Restore:
+	case plan.Restore:
 		cmd.Restore.DataOnly, cmd.Node = o.chance(4), pick(o.random, "", "", "", pick(o.random, nodeNames...))
 		if len(o.snapshots) > 0 && o.chance(2) {
 			cmd.Restore.Snapshot = pick(o.random, o.snapshots...).ID[:8]
@@ -163,23 +164,23 @@ func (o *operator) command(verb Verb) command {
 		if o.view().Name == "" {
 			cmd.file = new(o.file)
 		}
-	case Undo:
+	case plan.Undo:
 		for _, revision := range o.history(o.name).Revisions {
 			if strings.HasPrefix(revision.Note, "restore") && o.chance(3) {
 				cmd.Revision = revision.Number
 			}
 		}
-	case Move:
+	case plan.Move:
 		cmd.Node = pick(o.random, nodeNames...)
-	case Rename:
+	case plan.Rename:
 		cmd.file, cmd.NewName = new(o.file), fmt.Sprint("shop", o.serial)
-	case Stop, Restart:
+	case plan.Stop, plan.Restart:
 		cmd.Services = pick(o.random, nil, []string{"web"}, []string{"db"})
-	case Scale:
+	case plan.Scale:
 		cmd.Replicas = map[string]int{"web": o.random.IntN(4)}
-	case RunJob:
+	case plan.RunJob:
 		cmd.Services = []string{"cron"}
-	case Rotate:
+	case plan.Rotate:
 		cmd.Secret, cmd.isNodectl = "token", true
 	}
 	return cmd
@@ -234,7 +235,7 @@ func (o *operator) take(s step) bool {
 	o.describe(r)
 	o.check(r, isCurrent)
 	if !isCurrent {
-		if strings.HasPrefix(r.fault, "broken") && r.hasRun(Move) {
+		if strings.HasPrefix(r.fault, "broken") && r.hasRun(plan.Move) {
 			o.correct(r)
 		}
 		return false
@@ -250,10 +251,10 @@ func (o *operator) take(s step) bool {
 	if r.effects > 0 {
 		o.beforeRestore = nil
 	}
-	if cmd := s.commands[0]; cmd.Verb == Restore && r.hasSucceeded() && r.before.Owner != "" {
+	if cmd := s.commands[0]; cmd.Verb == plan.Restore && r.hasSucceeded() && r.before.Owner != "" {
 		o.beforeRestore = r.before.Rows
 	}
-	if r.hasRun(Restore, Undo) && r.hasSucceeded() && r.before.Owner == r.after.Owner {
+	if r.hasRun(plan.Restore, plan.Undo) && r.hasSucceeded() && r.before.Owner == r.after.Owner {
 		o.displaced[fmt.Sprint(o.name, "/", o.history(o.name).Latest().Number)] = r.before.Rows
 	}
 	return true
@@ -268,7 +269,7 @@ func (o *operator) correct(r result) {
 	f := o.file
 	f.Password = "corrected"
 	f.Web = "0"
-	o.succeed(command{Intent: Intent{Verb: Deploy, Application: o.name, Yes: true, NoBackup: true}, file: &f}) // db may run nowhere
+	o.succeed(command{Intent: plan.Intent{Verb: plan.Deploy, Application: o.name, Yes: true, NoBackup: true}, file: &f}) // db may run nowhere
 	require.Equal(o.t, f, o.view().file)
 	require.Empty(o.t, missing(slices.Concat(r.before.Rows, r.written), o.view().Rows))
 	o.counts.add("paused")
@@ -365,10 +366,10 @@ func TestAStartOnANodeThatIsDownNamesAnImageThatHasNotRunYet(t *testing.T) {
 	o := &operator{cluster: newCluster(t), counts: &tally{counts: map[string]int{}}, name: "shop", file: firstFile(), displaced: map[string][]int{}}
 	upgraded := firstFile()
 	upgraded.DB = "2"
-	for _, cmd := range []command{deploy(func(*file) {}), yes(Intent{Verb: Stop}), deploy(func(f *file) { *f = upgraded }), yes(Intent{Verb: Rollback, Revision: 2})} {
+	for _, cmd := range []command{deploy(func(*file) {}), yes(plan.Intent{Verb: plan.Stop}), deploy(func(f *file) { *f = upgraded }), yes(plan.Intent{Verb: plan.Rollback, Revision: 2})} {
 		o.take(step{commands: []command{cmd}})
 	}
-	start := yes(Intent{Verb: Start, NoBackup: true})
+	start := yes(plan.Intent{Verb: plan.Start, NoBackup: true})
 	o.take(step{commands: []command{start}, fault: "node is down", node: o.history("shop").Latest().Services[0].DataNode.Node})
 	require.Equal(t, []string{"db"}, o.irreversible)
 }

@@ -1,10 +1,14 @@
 package apps
 
-import "context"
+import (
+	"context"
+
+	"github.com/corebox-os/corebox/pkg/app/client/plan"
+)
 
 // GiveUp keeps a recovery from waiting for the group that an intent removes, and reports whether one has waited for it.
 // The cluster need not have that group.
-func (c *Client) GiveUp(ctx context.Context, i Intent) (wasPending bool, err error) {
+func (c *Client) GiveUp(ctx context.Context, i plan.Intent) (wasPending bool, err error) {
 	j, _ := c.RecoveryJournal(ctx) // a role that cannot read it cannot change it either
 	wasPending = j.IsPending(i.Application)
 	if !wasPending || i.DryRun {

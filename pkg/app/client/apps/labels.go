@@ -11,8 +11,8 @@ import (
 
 // ProposeLabels shows what other labels would do to the groups, and fails unless the caller may go on to store them.
 // It reads only Yes and DryRun of the intent.
-func (c *Client) ProposeLabels(ctx context.Context, i Intent, relabelled []registry.Node) error {
-	i.Verb, i.Words = Relabel, c.Words
+func (c *Client) ProposeLabels(ctx context.Context, i plan.Intent, relabelled []registry.Node) error {
+	i.Verb, i.Words = plan.Relabel, c.Words
 	all, err := c.relabellings(ctx, relabelled)
 	if err != nil && i.Yes && !i.DryRun { // other labels may be what repairs the cluster
 		c.Warn(fmt.Sprintf("cannot tell what this does to the groups: %v", err))
@@ -36,9 +36,7 @@ func (c *Client) ProposeLabels(ctx context.Context, i Intent, relabelled []regis
 		consent = cmp.Or(consent, p.Consent(i))
 	}
 	for _, n := range relabelled {
-		for _, warning := range c.groups().FilesLeftOn(ctx, n) {
-			c.Warn(warning)
-		}
+		c.warnEach(c.groups().FilesLeftOn(ctx, n))
 	}
 	if i.DryRun {
 		return nil

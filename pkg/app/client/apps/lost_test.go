@@ -9,6 +9,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/corebox-os/corebox/pkg/app/client/plan"
 	"github.com/corebox-os/corebox/pkg/app/client/succession"
 	"github.com/corebox-os/corebox/pkg/app/runs"
 	"github.com/corebox-os/corebox/pkg/box/datarecord"
@@ -98,11 +99,11 @@ func TestThePlanOfARescueSaysThatALaterDeployIsUndone(t *testing.T) {
 
 func TestARescueKeepsWhatWasStopped(t *testing.T) {
 	c := newShop(t)
-	c.succeed(yes(Intent{Verb: Stop}))
+	c.succeed(yes(plan.Intent{Verb: plan.Stop}))
 	c.lose()
 	require.NoError(t, c.rescue())
 	require.Empty(t, c.view().Running)
-	c.succeed(yes(Intent{Verb: Start}))
+	c.succeed(yes(plan.Intent{Verb: plan.Start}))
 	require.Contains(t, c.view().Rows, 1)
 }
 
@@ -125,7 +126,7 @@ func TestARescueRestoresTheProjectsFilesThatAServiceHasWrittenTo(t *testing.T) {
 	c := newShop(t)
 	c.setBackups()
 	c.succeed(deploy(func(f *file) { f.Repository, f.HasFiles = "", true }))
-	c.succeed(yes(Intent{Verb: BackUp}))
+	c.succeed(yes(plan.Intent{Verb: plan.BackUp}))
 	c.addSnapshot(c.snapshots[len(c.snapshots)-1], "files", nil, "web")
 	c.noteBackup("web")
 	c.lose()
@@ -158,10 +159,10 @@ func TestABackupOfALostNodesDataFailsAndHasNoRisks(t *testing.T) {
 	c := newShop(t)
 	c.noteBackup("db")
 	c.lose()
-	change, err := c.newClient().Plan(t.Context(), Intent{Verb: BackUp, Application: "shop"})
+	change, err := c.newClient().Plan(t.Context(), plan.Intent{Verb: plan.BackUp, Application: "shop"})
 	require.NoError(t, err)
 	require.Empty(t, change.Risks)
-	c.fail(yes(Intent{Verb: BackUp}), "its data is on n1, which has left the cluster")
+	c.fail(yes(plan.Intent{Verb: plan.BackUp}), "its data is on n1, which has left the cluster")
 }
 
 func TestALostNamesakeIsNotTakenForTheSuccessor(t *testing.T) {

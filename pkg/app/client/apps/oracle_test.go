@@ -45,7 +45,7 @@ func (r result) ran() (all []command) {
 	return all
 }
 
-func (r result) hasRun(verbs ...Verb) bool {
+func (r result) hasRun(verbs ...plan.Verb) bool {
 	return slices.ContainsFunc(r.ran(), func(cmd command) bool { return slices.Contains(verbs, cmd.Verb) })
 }
 
@@ -87,14 +87,14 @@ func (o *operator) check(r result, isCurrent bool) {
 	}
 	o.require(r, !r.hadTwoOwners, "db has run on two nodes at once")
 	hasPaused := strings.HasPrefix(r.fault, "broken") && r.outcomes[0].err != nil
-	o.require(r, isCurrent || hasPaused || strings.HasPrefix(r.fault, "node") || r.hasRun(RemoveNode), "a node does not get the revision in effect")
+	o.require(r, isCurrent || hasPaused || strings.HasPrefix(r.fault, "node") || r.hasRun(plan.RemoveNode), "a node does not get the revision in effect")
 	o.checkOverrides(r)
 	o.checkData(r)
-	if isCurrent || r.hasRun(RemoveNode) {
+	if isCurrent || r.hasRun(plan.RemoveNode) {
 		o.checkRisks(r)
 	}
 	if isCurrent {
-		o.require(r, r.after.Name == "" || r.after.Running["db"] == r.after.Scale["db"] || r.hasRun(RemoveNode), "db does not have one owner")
+		o.require(r, r.after.Name == "" || r.after.Running["db"] == r.after.Scale["db"] || r.hasRun(plan.RemoveNode), "db does not have one owner")
 		o.checkExit(r)
 	}
 }
@@ -103,15 +103,15 @@ func (o *operator) checkQuestions(r result) {
 	for at, cmd := range r.commands {
 		seen := r.outcomes[at]
 		shown := slices.DeleteFunc(slices.Clone(seen.output), func(line string) bool { return !strings.HasPrefix(line, "risk: ") })
-		isAroundPair := cmd.Verb == Rotate && len(r.commands) > 1 // its risks have been read a moment earlier
+		isAroundPair := cmd.Verb == plan.Rotate && len(r.commands) > 1 // its risks have been read a moment earlier
 		o.require(r, seen.isRefused || len(shown) == len(seen.risks) || isAroundPair, "not all risks were shown")
 		o.require(r, !seen.wasAsked || cmd.answer == "yes" || seen.isRefused, "the answer was no")
 		if cmd.isNodectl || cmd.Yes || cmd.DryRun || seen.isRefused {
 			continue
 		}
-		alwaysAsks := slices.Contains([]Verb{Deploy, Rollback, Restore, Undo, Remove}, cmd.Verb)
+		alwaysAsks := slices.Contains([]plan.Verb{plan.Deploy, plan.Rollback, plan.Restore, plan.Undo, plan.Remove}, cmd.Verb)
 		o.require(r, seen.wasAsked || cmd.answer == "" || !alwaysAsks, "the person was not asked")
-		losesData := slices.Contains([]Verb{Restore, Undo, Remove}, cmd.Verb) && r.before.Name != "" && len(r.commands) == 1
+		losesData := slices.Contains([]plan.Verb{plan.Restore, plan.Undo, plan.Remove}, cmd.Verb) && r.before.Name != "" && len(r.commands) == 1
 		o.require(r, seen.wasAsked || !losesData, "a script without --yes was not refused")
 	}
 }
@@ -130,8 +130,8 @@ func (o *operator) checkOverrides(r result) {
 			require.NoError(o.t, err)
 			for _, e := range m.Services {
 				stored := e.Consent
-				allowed := project.Consent{Revision: stored.Revision, EmptyVolumes: stored.EmptyVolumes && mayEmpty, Arriving: stored.Arriving && (r.hasRun(Move, Restore, Undo) || r.foresaw("db", plan.DataConverted))}
-				if r.hasRun(Rename) {
+				allowed := project.Consent{Revision: stored.Revision, EmptyVolumes: stored.EmptyVolumes && mayEmpty, Arriving: stored.Arriving && (r.hasRun(plan.Move, plan.Restore, plan.Undo) || r.foresaw("db", plan.DataConverted))}
+				if r.hasRun(plan.Rename) {
 					allowed.Adopt = stored.Adopt
 				}
 				o.require(r, stored == allowed, "revision %d has the overrides %+v for %s", revision.Number, stored, e.Name)
@@ -143,13 +143,13 @@ func (o *operator) checkOverrides(r result) {
 func (o *operator) checkData(r result) {
 	lost := missing(slices.Concat(r.before.Rows, r.written), r.after.Rows)
 	switch isGivenUp := slices.ContainsFunc(r.ran(), func(cmd command) bool { return len(cmd.Overrides.EmptyVolumes) > 0 }); {
-	case r.hasRun(RemoveNode):
+	case r.hasRun(plan.RemoveNode):
 		o.require(r, len(lost) == 0 || r.before.Owner == "" || r.foresaw("db", plan.DataStranded), "the rows %v are stranded without a word", lost)
 	case r.after.Owner == "": // they stay on their node, and are looked for when db is back
 	case r.before.Owner == "" && isGivenUp:
 	default:
 		o.require(r, len(lost) == 0 || r.foresaw("db", plan.DataReplaced, plan.DataGivenUp, plan.DataOlder, plan.DataMissing), "the rows %v are lost without a word", lost)
-		o.require(r, len(lost) == 0 || isGivenUp || r.hasRun(Restore, Undo), "the rows %v are lost without an override", lost)
+		o.require(r, len(lost) == 0 || isGivenUp || r.hasRun(plan.Restore, plan.Undo), "the rows %v are lost without an override", lost)
 	}
 	isTransaction := r.said("if that fails, the old version comes back with its data")
 	for _, name := range r.irreversible {
@@ -158,15 +158,15 @@ func (o *operator) checkData(r result) {
 	// Of two commands at once, one may end the backups before the other needs them.
 	mayHaveNone := r.before.SavedTo == "" || len(r.commands) > 1 && r.foresaw("db", plan.BackupsEnd)
 	isExempt := slices.ContainsFunc(r.ran(), func(cmd command) bool {
-		return cmd.NoBackup || len(cmd.Overrides.EmptyVolumes) > 0 || cmd.Verb == Restore || cmd.Verb == Undo
+		return cmd.NoBackup || len(cmd.Overrides.EmptyVolumes) > 0 || cmd.Verb == plan.Restore || cmd.Verb == plan.Undo
 	})
 	unsaved := missing(r.unsaved, r.written)
 	o.require(r, len(unsaved) == 0 || isExempt || mayHaveNone, "no snapshot had the rows %v before a step that cannot be undone", unsaved)
 
 	exposed := missing(r.exposed, r.written)
-	isReplaced := r.hasRun(Restore, Undo) || r.foresaw("db", plan.DataGivenUp)
+	isReplaced := r.hasRun(plan.Restore, plan.Undo) || r.foresaw("db", plan.DataGivenUp)
 	o.require(r, len(exposed) == 0 || r.said("without a backup") || isReplaced || mayHaveNone, "a new image has started on the rows %v without a backup or a word", exposed)
-	needsNoStop := r.before.Repository == "" && len(r.commands) == 1 && r.hasRun(Deploy)
+	needsNoStop := r.before.Repository == "" && len(r.commands) == 1 && r.hasRun(plan.Deploy)
 	o.require(r, len(exposed) == 0 || !needsNoStop || isExempt, "the cluster's backups did not have the rows %v when a new image started", exposed)
 }
 
@@ -176,7 +176,7 @@ func (o *operator) checkRisks(r result) {
 		what              string
 		isSo, wasForeseen bool
 	}{
-		{"the application is gone", before.Name != "" && after.Name == "" && !r.hasRun(RemoveNode), r.foresaw("", plan.ApplicationRemoved)},
+		{"the application is gone", before.Name != "" && after.Name == "" && !r.hasRun(plan.RemoveNode), r.foresaw("", plan.ApplicationRemoved)},
 		{"a domain is gone", before.Domain != "" && after.Domain != before.Domain, r.foresaw(before.Domain, plan.DomainGoes)},
 		{"a port has opened", after.openPort() != "" && after.openPort() != before.openPort(), r.foresaw(after.Port+"/tcp", plan.PortOpens, plan.PortExposedAgain)},
 		{
@@ -219,8 +219,8 @@ func (o *operator) checkExit(r result) {
 		return
 	}
 	// The other services may need one that was stopped on purpose, so they are not expected to work.
-	hasStoppedOne := cmd.Verb == Stop || cmd.Verb == Scale && r.after.Scale["web"] == 0
-	if cmd.Verb == Rotate && r.before.Scale["web"] == 0 { // no container has the secret, so the command is not about this application
+	hasStoppedOne := cmd.Verb == plan.Stop || cmd.Verb == plan.Scale && r.after.Scale["web"] == 0
+	if cmd.Verb == plan.Rotate && r.before.Scale["web"] == 0 { // no container has the secret, so the command is not about this application
 		return
 	}
 	for name := range r.working {
@@ -237,33 +237,33 @@ func (o *operator) isDone(r result, cmd command) bool {
 		named = []string{"db", "web"}
 	}
 	switch cmd.Verb {
-	case Deploy:
+	case plan.Deploy:
 		return after.file == *cmd.file && after.Running["db"] == 1 && after.Running["web"] > 0
-	case Rename:
+	case plan.Rename:
 		return after.Name == cmd.NewName
-	case Restore:
+	case plan.Restore:
 		return slices.Equal(after.Rows, o.chosenRows(r, cmd)) && (cmd.Node == "" || after.Owner == cmd.Node)
-	case Undo:
+	case plan.Undo:
 		if cmd.Revision != 0 {
 			rows, isKnown := o.displaced[fmt.Sprint(cmd.Application, "/", cmd.Revision)]
 			return !isKnown || slices.Equal(after.Rows, rows)
 		}
 		return o.beforeRestore == nil || slices.Equal(after.Rows, o.beforeRestore)
-	case Move:
+	case plan.Move:
 		return after.Owner == cmd.Node
-	case Stop:
+	case plan.Stop:
 		return !slices.ContainsFunc(named, func(name string) bool { return after.Running[name] > 0 })
-	case Start:
+	case plan.Start:
 		return !slices.ContainsFunc(named, func(name string) bool { return after.Running[name] == 0 })
-	case Restart:
+	case plan.Restart:
 		return !slices.ContainsFunc(named, func(name string) bool { return r.working[name] > 0 && !r.interrupted[name] })
-	case Scale:
+	case plan.Scale:
 		return after.Scale["web"] == cmd.Replicas["web"]
-	case Remove:
+	case plan.Remove:
 		return after.Name == ""
-	case BackUp:
+	case plan.BackUp:
 		return len(o.snapshots) > len(r.snapshots) && slices.Equal(o.snapshots[len(o.snapshots)-1].data.Rows, after.Rows)
-	case RunJob:
+	case plan.RunJob:
 		return o.jobs == r.jobs+1
 	}
 	return true

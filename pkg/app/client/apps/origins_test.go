@@ -6,6 +6,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/corebox-os/corebox/pkg/app/client/catalog"
+	"github.com/corebox-os/corebox/pkg/app/client/plan"
 	"github.com/corebox-os/corebox/pkg/cluster/registry"
 	"github.com/corebox-os/corebox/pkg/model/layout"
 )
@@ -22,14 +23,14 @@ func TestACopyKnowsItsOriginUntilItIsRemoved(t *testing.T) {
 	require.Equal(t, "shop", originOf("staging"))
 	require.Empty(t, originOf("shop"))
 
-	c.succeed(ofStaging(yes(Intent{Verb: Stop})))
+	c.succeed(ofStaging(yes(plan.Intent{Verb: plan.Stop})))
 	require.Equal(t, "shop", originOf("staging"))
 
-	c.succeed(ofStaging(yes(Intent{Verb: Remove})))
+	c.succeed(ofStaging(yes(plan.Intent{Verb: plan.Remove})))
 	require.Empty(t, originOf("staging"))
 
 	again := firstCopy(func(*file) {})
 	c.succeed(again)
-	c.succeed(command{Intent: Intent{Verb: Rename, Application: "staging", NewName: "trial", Yes: true}, file: again.file, isNodectl: true})
+	c.succeed(command{Intent: plan.Intent{Verb: plan.Rename, Application: "staging", NewName: "trial", Yes: true}, file: again.file, isNodectl: true})
 	require.Equal(t, "shop", originOf("trial"))
 }

@@ -95,7 +95,7 @@ func TestAnApplicationThatIsGivenUpIsOwedNothing(t *testing.T) {
 	from, heir := lost.save(), lost.heir(t)
 	from.Snapshots = nil
 	require.ErrorContains(t, heir.recover(from), "not back: shop")
-	_, err := heir.newClient().GiveUp(t.Context(), Intent{Verb: Remove, Application: "shop"})
+	_, err := heir.newClient().GiveUp(t.Context(), plan.Intent{Verb: plan.Remove, Application: "shop"})
 	require.NoError(t, err)
 	heir.succeed(deploy(func(*file) {}))
 }
@@ -259,6 +259,6 @@ func TestWhatWasDeployedBeforeTheDebtsIsNotBack(t *testing.T) {
 	require.ErrorContains(t, p.Run(t.Context(), &desk{client: c.newClient()}), "not back: shop")
 	require.ErrorContains(t, p.Report.Find("shop").Failure, "'appctl restore -p shop'")
 
-	c.succeed(yes(Intent{Verb: Restore, Restore: plan.RestoreOptions{Snapshot: lost.snapshots[0].ID}}))
+	c.succeed(yes(plan.Intent{Verb: plan.Restore, Restore: plan.RestoreOptions{Snapshot: lost.snapshots[0].ID}}))
 	require.NoError(t, c.recover(from))
 }

@@ -17,6 +17,7 @@ import (
 	"github.com/corebox-os/corebox/pkg/cluster/keyspace"
 	"github.com/corebox-os/corebox/pkg/cluster/local"
 	"github.com/corebox-os/corebox/pkg/cluster/registry"
+	"github.com/corebox-os/corebox/pkg/model/project"
 )
 
 // This file is the one runner for the plans of package succession. Each step can be repeated.
@@ -157,7 +158,7 @@ func (p *Procedure) take(ctx context.Context, step succession.Step) error {
 	case succession.AwaitDNS:
 		return p.awaitDNS(ctx)
 	case succession.MoveProxy:
-		return p.do(ctx, Intent{Verb: SetProxy, Application: ProxyApplication, Proxy: plan.ProxyOptions{Node: p.request.New}})
+		return p.do(ctx, plan.Intent{Verb: plan.SetProxy, Application: project.ProxyGroup, Proxy: plan.ProxyOptions{Node: p.request.New}})
 	case succession.DropLabel:
 		return p.dropLabel(ctx)
 	case succession.Remove:
@@ -265,7 +266,7 @@ func (c *Client) AwaitNode(ctx context.Context, node registry.Node, isUp bool) e
 }
 
 // RemoveNode is `nodectl remove`. It reports whether the node had the CA's key. timeout is for the removal itself.
-func (c *Client) RemoveNode(ctx context.Context, i Intent, timeout time.Duration) (hadKey bool, err error) {
+func (c *Client) RemoveNode(ctx context.Context, i plan.Intent, timeout time.Duration) (hadKey bool, err error) {
 	err = c.Around(ctx, i, func() error {
 		ctx, cancel := context.WithTimeout(ctx, timeout)
 		defer cancel()

@@ -7,38 +7,35 @@ import (
 
 	clientv3 "go.etcd.io/etcd/client/v3"
 
+	"github.com/corebox-os/corebox/pkg/app/client/appstatus"
 	"github.com/corebox-os/corebox/pkg/app/client/catalog"
 	"github.com/corebox-os/corebox/pkg/app/client/facts"
 	"github.com/corebox-os/corebox/pkg/app/client/nodeapi"
 	"github.com/corebox-os/corebox/pkg/app/client/plan"
-	"github.com/corebox-os/corebox/pkg/app/store/judge"
+	"github.com/corebox-os/corebox/pkg/app/client/run"
 	"github.com/corebox-os/corebox/pkg/app/store/records"
+	"github.com/corebox-os/corebox/pkg/base/lists"
 	"github.com/corebox-os/corebox/pkg/cluster/keyspace"
 	"github.com/corebox-os/corebox/pkg/cluster/registry"
-	"github.com/corebox-os/corebox/pkg/control/rollout"
-	"github.com/corebox-os/corebox/pkg/model/finding"
 )
 
-// Identify finds a Compose project as `docker compose` does, without a cluster. It has no files if there is none.
-func Identify(ctx context.Context, s Source) (Identity, error) { return catalog.Identify(ctx, s) }
-
 // List returns the application with a name, if there is one, or all for "". It needs no quorum.
-func (c *Client) List(ctx context.Context, name string, depth Depth) ([]Application, error) {
+func (c *Client) List(ctx context.Context, name string, depth appstatus.Depth) ([]appstatus.Application, error) {
 	return c.runner().Status.At(depth).Read(ctx, name)
 }
 
 // Status returns one application. For one that was removed, the error names the way back.
-func (c *Client) Status(ctx context.Context, name string, depth Depth) (Application, error) {
+func (c *Client) Status(ctx context.Context, name string, depth appstatus.Depth) (appstatus.Application, error) {
 	return c.reader().Application(ctx, name, depth)
 }
 
 // DataAfterRemoval returns what the nodes keep of an application that had a status before it was removed.
-func (c *Client) DataAfterRemoval(ctx context.Context, before Application) []Data {
+func (c *Client) DataAfterRemoval(ctx context.Context, before appstatus.Application) []appstatus.Data {
 	return c.runner().Status.DataAfterRemoval(ctx, before)
 }
 
 // Snapshots lists the snapshots of the intent's services, or of all. It finds their repositories as a restore with that intent would.
-func (c *Client) Snapshots(ctx context.Context, i Intent) ([]facts.Snapshot, error) {
+func (c *Client) Snapshots(ctx context.Context, i plan.Intent) ([]facts.Snapshot, error) {
 	i.Words, i.ChangesEnvFile = c.Words, true // nothing changes
 	r := c.reader()
 	if err := r.NeedCatalog(ctx); err != nil {
@@ -60,18 +57,8 @@ func (c *Client) ProxySettings(ctx context.Context) (plan.ProxyOptions, error) {
 	return groups.ProxySettings(ctx)
 }
 
-// Rollouts has what `nodectl group status` shares with Run.
-type Rollouts interface {
-	// Follow prints what each node does, and fails unless the revision reaches all that are online, and at least one.
-	Follow(ctx context.Context, name string, revision int) error
-	// AwaitRollout returns when a rollout has settled. It calls changed with each state, and lost whenever it has to reconnect.
-	AwaitRollout(ctx context.Context, name string, revision int, changed func(rollout.Status), lost func(error)) (rollout.Status, error)
-	// WarnOfNodes prints what is broken on a group's nodes.
-	WarnOfNodes(ctx context.Context, name string)
-}
-
 // Rollouts returns the way to the rollouts that another command has begun.
-func (c *Client) Rollouts() Rollouts { return c.runner() }
+func (c *Client) Rollouts() run.Runner { return c.runner() }
 
 // RestartOn restarts a unit, a container or GROUP/SERVICE on one node after the other. The nodes guard deployed services.
 func (c *Client) RestartOn(ctx context.Context, name string, nodes []registry.Node, timeout time.Duration, isDryRun bool) error {
@@ -85,11 +72,6 @@ func (c *Client) History(ctx context.Context, name string) ([]catalog.PastRevisi
 		return nil, err
 	}
 	return c.groups().PastRevisions(ctx, name)
-}
-
-// FindingsOf returns what a node reports.
-func FindingsOf(node registry.Entry) []finding.Finding {
-	return judge.Node(node.Name, node.Status)
 }
 
 // NodesByService returns all nodes of a cluster, beginning with the nodes that should have a service. It needs no quorum.
@@ -107,13 +89,7 @@ func NodesByService(ctx context.Context, store clientv3.KV, group, service strin
 		return nil, err
 	}
 	placed := records.NodesOfServices(m.State().Status(group).Goal(), entries)[service]
-	var likely, others []registry.Entry
-	for _, e := range entries {
-		if slices.Contains(placed, e.Name) {
-			likely = append(likely, e)
-		} else {
-			others = append(others, e)
-		}
-	}
-	return append(likely, others...), nil
+	isLikely := func(e registry.Entry) bool { return slices.Contains(placed, e.Name) }
+	likely := lists.Filter(entries, isLikely)
+	return append(likely, slices.DeleteFunc(entries, isLikely)...), nil
 }

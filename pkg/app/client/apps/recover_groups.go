@@ -13,6 +13,7 @@ import (
 	"github.com/corebox-os/corebox/pkg/app/backup/transfer"
 	"github.com/corebox-os/corebox/pkg/app/client/facts"
 	"github.com/corebox-os/corebox/pkg/app/client/nodeapi"
+	"github.com/corebox-os/corebox/pkg/app/client/plan"
 	"github.com/corebox-os/corebox/pkg/app/client/run"
 	"github.com/corebox-os/corebox/pkg/app/client/succession"
 	"github.com/corebox-os/corebox/pkg/box/datarecord"
@@ -51,7 +52,7 @@ func (p *Procedure) restoreGroup(ctx context.Context, step succession.Step) erro
 		g.KeepData(datarecord.Paid(g.Name, p.journal.Cluster, c.groups().Places))
 		g.KeepData(c.groups().Restored(ctx, g.Name)) // the node's receipt may be late
 	}
-	change, err := p.propose(ctx, Intent{Verb: Restore, Application: g.Name, Node: p.Recovery.Node, Saved: g, NoWait: g.IsIdle})
+	change, err := p.propose(ctx, plan.Intent{Verb: plan.Restore, Application: g.Name, Node: p.Recovery.Node, Saved: g, NoWait: g.IsIdle})
 	if err != nil {
 		return err
 	}
@@ -73,16 +74,12 @@ func (c *Client) judgeAgain(ctx context.Context, name string) error {
 
 // judgeAsItIs fails unless the services of the revision in effect work.
 func (c *Client) judgeAsItIs(ctx context.Context, name string) error {
-	change := &facts.Change{Intent: Intent{Verb: Restore, Application: name, Words: c.Words}}
+	change := &facts.Change{Intent: plan.Intent{Verb: plan.Restore, Application: name, Words: c.Words}}
 	if err := c.reader().ReadStates(ctx, change); err != nil {
 		return err
 	}
-	expected := Plan{Application: name}
-	for _, s := range change.Now.Services {
-		if s.KeepsRunning() {
-			expected.Health.Services = append(expected.Health.Services, s.Name)
-		}
-	}
+	expected := plan.Plan{Application: name}
+	expected.Health.Services = change.Now.NamesWhere(plan.Service.KeepsRunning)
 	return c.runner().Judge(ctx, change, expected, time.Now())
 }
 
@@ -101,7 +98,7 @@ func (p *Procedure) startHeld(ctx context.Context, step succession.Step) error {
 	if server := p.Report.Awaited(step); server != "" {
 		return fmt.Errorf("its services %v stay stopped until %s is back; then run this command again", held, server)
 	}
-	change, err := p.propose(ctx, Intent{Verb: Start, Application: step.Group, Services: held})
+	change, err := p.propose(ctx, plan.Intent{Verb: plan.Start, Application: step.Group, Services: held})
 	if err != nil {
 		return err
 	}
@@ -144,7 +141,7 @@ func (p *Procedure) backUp(ctx context.Context, name string) error {
 	quiet := *p.client // it only warns, so that the results of the recovery stay in sight
 	quiet.Say, quiet.steps = func(string) {}, run.Runner{}
 	defer quiet.Close()
-	change, err := quiet.Propose(ctx, Intent{Verb: BackUp, Application: name, Services: services, Yes: true})
+	change, err := quiet.Propose(ctx, plan.Intent{Verb: plan.BackUp, Application: name, Services: services, Yes: true})
 	if err != nil {
 		return err
 	}
@@ -152,16 +149,14 @@ func (p *Procedure) backUp(ctx context.Context, name string) error {
 }
 
 // propose asks nothing, because the operator has agreed to the plan of the whole recovery.
-func (p *Procedure) propose(ctx context.Context, i Intent) (*Change, error) {
+func (p *Procedure) propose(ctx context.Context, i plan.Intent) (*Change, error) {
 	c := p.client
 	i.Yes, i.NoBackup = true, true
 	change, err := c.Plan(ctx, i)
 	if err != nil {
 		return nil, err
 	}
-	for _, note := range change.facts.Notes {
-		c.Say(note)
-	}
+	c.sayEach("", change.facts.Notes)
 	c.ShowWarnings(change)
 	if change.Refusal != nil {
 		return nil, change.Refusal

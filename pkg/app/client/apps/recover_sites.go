@@ -8,6 +8,7 @@ import (
 
 	"github.com/corebox-os/corebox/pkg/app/client/appstatus"
 	"github.com/corebox-os/corebox/pkg/app/client/facts"
+	"github.com/corebox-os/corebox/pkg/app/client/plan"
 	"github.com/corebox-os/corebox/pkg/app/store/judge"
 	"github.com/corebox-os/corebox/pkg/base/clock"
 )
@@ -43,11 +44,11 @@ func (s *siteCheck) judge(ctx context.Context, name string, failure error) error
 		return err
 	}
 	left := max(revision.Timeout-time.Since(s.waiting), time.Second)
-	change := &facts.Change{Intent: Intent{Verb: Restore, Application: name, Words: s.client.Words, Timeout: left}}
+	change := &facts.Change{Intent: plan.Intent{Verb: plan.Restore, Application: name, Words: s.client.Words, Timeout: left}}
 	if err := s.client.reader().ReadStates(ctx, change); err != nil {
 		return err
 	}
-	expected := Plan{Application: name}
+	expected := plan.Plan{Application: name}
 	for _, route := range revision.Routes {
 		expected.Health.Sites = append(expected.Health.Sites, route.Name())
 	}

@@ -276,7 +276,7 @@ func TestARecoveryGoesOnAfterEachOfItsWrites(t *testing.T) {
 
 func TestARecoveryTakesTheDataOfItsPlanWhateverTheClocksSay(t *testing.T) {
 	lost := lostShop(t)
-	lost.succeed(yes(Intent{Verb: BackUp}))
+	lost.succeed(yes(plan.Intent{Verb: plan.BackUp}))
 	lost.snapshots[1].Time = time.Now().Add(time.Hour)
 	from, c := lost.save(), lost.heir(t)
 	require.NoError(t, c.recover(from))
@@ -290,9 +290,9 @@ func TestARepeatedRecoveryNamesAServiceThatItHasGivenUp(t *testing.T) {
 	require.ErrorContains(t, c.recover(from), "back, but not working: shop")
 	c.reset()
 	require.ErrorContains(t, c.recover(from), "back, but not working: shop")
-	c.succeed(yes(Intent{Verb: Start}))
+	c.succeed(yes(plan.Intent{Verb: plan.Start}))
 	require.NoError(t, c.recover(from))
-	c.succeed(yes(Intent{Verb: Stop, Services: []string{"web"}}))
+	c.succeed(yes(plan.Intent{Verb: plan.Stop, Services: []string{"web"}}))
 	require.NoError(t, c.recover(from), "that was the owner")
 }
 
@@ -323,7 +323,7 @@ func TestTheOnlyRestoredServiceStaysStoppedIfItFails(t *testing.T) {
 	require.Contains(t, c.problems(), "it runs without db")
 	require.Len(t, c.snapshots, len(lost.snapshots), "data on which it fails must not become the latest backup")
 	c.reset()
-	c.succeed(yes(Intent{Verb: Start}))
+	c.succeed(yes(plan.Intent{Verb: plan.Start}))
 	require.Equal(t, []int{1}, c.view().Rows)
 	require.NoError(t, c.recover(from))
 }
@@ -353,10 +353,10 @@ func TestAnApplicationThatIsGivenUpIsNotMissed(t *testing.T) {
 	for name, giveUp := range map[string]func(*cluster){
 		"it has come from the project": func(c *cluster) {
 			c.succeed(firstRestore(func(*file) {}))
-			c.succeed(yes(Intent{Verb: Remove}))
+			c.succeed(yes(plan.Intent{Verb: plan.Remove}))
 		},
 		"the cluster has never had it": func(c *cluster) {
-			wasPending, err := c.newClient().GiveUp(t.Context(), Intent{Verb: Remove, Application: "shop"})
+			wasPending, err := c.newClient().GiveUp(t.Context(), plan.Intent{Verb: plan.Remove, Application: "shop"})
 			require.NoError(t, err)
 			require.True(t, wasPending)
 		},
@@ -375,11 +375,11 @@ func TestAnApplicationThatIsGivenUpIsNotMissed(t *testing.T) {
 
 func TestWhatWasStoppedComesBackStoppedWithItsData(t *testing.T) {
 	lost := lostShop(t)
-	lost.succeed(yes(Intent{Verb: Stop}))
+	lost.succeed(yes(plan.Intent{Verb: plan.Stop}))
 	from, c := lost.save(), lost.heir(t)
 	require.NoError(t, c.recover(from))
 	require.Empty(t, c.view().Running)
-	c.succeed(yes(Intent{Verb: Start}))
+	c.succeed(yes(plan.Intent{Verb: plan.Start}))
 	require.Equal(t, []int{1}, c.view().Rows)
 }
 
@@ -409,7 +409,7 @@ func TestARecoveryNamesWhatTheSavedClusterLacks(t *testing.T) {
 
 func TestAnEarlierStateGetsNoDataThatItsServerHasSavedAfterItsReplacement(t *testing.T) {
 	lost := lostShop(t)
-	lost.succeed(yes(Intent{Verb: BackUp}))
+	lost.succeed(yes(plan.Intent{Verb: plan.BackUp}))
 	lost.snapshots[1].Time = time.Now().Add(time.Hour)
 	from := lost.save()
 	next := savedcluster.Cluster{ID: "next", Replaces: from.Cluster.Descent(time.Now().Add(time.Minute))}

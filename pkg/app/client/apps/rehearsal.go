@@ -8,17 +8,12 @@ import (
 
 	clientv3 "go.etcd.io/etcd/client/v3"
 
+	"github.com/corebox-os/corebox/pkg/app/store/judge"
 	"github.com/corebox-os/corebox/pkg/base/clock"
 	"github.com/corebox-os/corebox/pkg/box/rehearsal"
 	"github.com/corebox-os/corebox/pkg/cluster/registry"
 	"github.com/corebox-os/corebox/pkg/model/finding"
 )
-
-// RehearsalNotice tells the owner what is off in a rehearsal.
-const RehearsalNotice = rehearsal.Notice
-
-// RehearsalFile marks a node that has rehearsed, also after it has left that cluster.
-const RehearsalFile = rehearsal.File
 
 // awaitRehearsal returns when a node has confined its applications, after the cluster's record of a rehearsal was written.
 func (c *Client) awaitRehearsal(ctx context.Context, node string) error {
@@ -42,7 +37,7 @@ func checkConfined(ctx context.Context, store clientv3.KV, node string) error {
 		return err
 	}
 	for _, e := range entries {
-		for _, f := range FindingsOf(e) {
+		for _, f := range judge.Node(e.Name, e.Status) {
 			switch {
 			case e.Name != node || f.Kind != rehearsal.Kind:
 			case f.Severity == finding.Warning:

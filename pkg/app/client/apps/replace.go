@@ -12,6 +12,7 @@ import (
 	"github.com/corebox-os/corebox/pkg/base/clock"
 	"github.com/corebox-os/corebox/pkg/cluster/registry"
 	"github.com/corebox-os/corebox/pkg/control/rollout"
+	"github.com/corebox-os/corebox/pkg/model/project"
 )
 
 // This file has the steps of `nodectl replace` that concern labels and the proxy.
@@ -58,9 +59,7 @@ func (p *Procedure) Demand() succession.Capacity { return p.Plan.Demand(p.facts)
 
 // Propose shows the plan of a replacement, and fails unless it may run. Nothing has changed when it returns.
 func (p *Procedure) Propose(ctx context.Context) error {
-	for _, line := range p.Plan.Lines() {
-		p.client.Say(line)
-	}
+	p.client.sayEach("", p.Plan.Lines())
 	if p.Plan.Refusal != nil {
 		return p.Plan.Refusal
 	}
@@ -130,10 +129,10 @@ func (p *Procedure) shareProxy(ctx context.Context) error {
 	if err := p.client.runner().Relabel(ctx, grant, p.request.Old, p.request.New); err != nil {
 		return err
 	}
-	if p.facts.Group(ProxyApplication).OnlyNode == "" { // an earlier command has set the selector
+	if p.facts.Group(project.ProxyGroup).OnlyNode == "" { // an earlier command has set the selector
 		return p.awaitGroups(ctx)
 	}
-	return p.do(ctx, Intent{Verb: SetProxy, Application: ProxyApplication, Proxy: plan.ProxyOptions{Selector: &both}})
+	return p.do(ctx, plan.Intent{Verb: plan.SetProxy, Application: project.ProxyGroup, Proxy: plan.ProxyOptions{Selector: &both}})
 }
 
 func (p *Procedure) dropLabel(ctx context.Context) error {

@@ -11,6 +11,7 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
+	"github.com/corebox-os/corebox/pkg/app/client/appstatus"
 	"github.com/corebox-os/corebox/pkg/app/client/internal/dnslookup"
 	"github.com/corebox-os/corebox/pkg/app/client/plan"
 	"github.com/corebox-os/corebox/pkg/app/client/run"
@@ -91,7 +92,7 @@ func (p *Procedure) tellDNSEarly(ctx context.Context) {
 
 // checkProxy fails unless the new node serves each domain that the old node serves.
 func (p *Procedure) checkProxy(ctx context.Context) error {
-	all, err := p.client.List(ctx, "", Public)
+	all, err := p.client.List(ctx, "", appstatus.Public)
 	if err != nil {
 		return err
 	}

@@ -11,6 +11,7 @@ import (
 	"github.com/corebox-os/corebox/pkg/app/client/nodeapi"
 	"github.com/corebox-os/corebox/pkg/app/client/succession"
 	"github.com/corebox-os/corebox/pkg/app/store/records"
+	"github.com/corebox-os/corebox/pkg/base/lists"
 	"github.com/corebox-os/corebox/pkg/cluster/keyspace"
 	"github.com/corebox-os/corebox/pkg/cluster/registry"
 	"github.com/corebox-os/corebox/pkg/control/rollout"
@@ -94,11 +95,8 @@ func (c *Client) readNode(ctx context.Context, name string) (n succession.Node, 
 
 func (c *Client) readGroups(ctx context.Context, f *succession.Facts) error {
 	groups := c.groups()
-	for _, name := range slices.Sorted(maps.Keys(groups.Nodes)) {
-		if groups.Nodes[name].Labels[succession.ProxyLabel] == f.Old.Name {
-			f.Labelled = append(f.Labelled, name)
-		}
-	}
+	isLabelled := func(name string) bool { return groups.Nodes[name].Labels[succession.ProxyLabel] == f.Old.Name }
+	f.Labelled = append(f.Labelled, lists.Filter(slices.Sorted(maps.Keys(groups.Nodes)), isLabelled)...)
 	if b := groups.Backups; b != nil && b.IsInDirectory() {
 		f.BackupDirectory = b.Repository
 	}

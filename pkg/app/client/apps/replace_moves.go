@@ -10,11 +10,12 @@ import (
 	"github.com/corebox-os/corebox/pkg/app/client/plan"
 	"github.com/corebox-os/corebox/pkg/app/client/succession"
 	"github.com/corebox-os/corebox/pkg/cluster/registry"
+	"github.com/corebox-os/corebox/pkg/model/project"
 )
 
 // This file moves the applications of a node that is replaced, through the plans of their verbs.
 
-func (p *Procedure) planVerb(ctx context.Context, i Intent) (*Change, error) {
+func (p *Procedure) planVerb(ctx context.Context, i plan.Intent) (*Change, error) {
 	change, err := p.client.Plan(ctx, i)
 	if err != nil {
 		return nil, err
@@ -23,7 +24,7 @@ func (p *Procedure) planVerb(ctx context.Context, i Intent) (*Change, error) {
 }
 
 // do takes one verb the whole way, as a part of the plan that was shown.
-func (p *Procedure) do(ctx context.Context, i Intent) error {
+func (p *Procedure) do(ctx context.Context, i plan.Intent) error {
 	if err := p.client.reopen(ctx); err != nil {
 		return err
 	}
@@ -39,15 +40,15 @@ func (p *Procedure) do(ctx context.Context, i Intent) error {
 	return nil
 }
 
-func describeVerb(i Intent) string {
-	if i.Verb == SetProxy {
+func describeVerb(i plan.Intent) string {
+	if i.Verb == plan.SetProxy {
 		return "change the nodes of the proxy"
 	}
 	return string(i.Verb) + " " + i.Application
 }
 
-func moveTo(node string, m succession.Move) Intent {
-	return Intent{Verb: Move, Application: m.Application, Services: m.Services, Node: node, Overrides: Overrides{EmptyVolumes: m.GivenUp}}
+func moveTo(node string, m succession.Move) plan.Intent {
+	return plan.Intent{Verb: plan.Move, Application: m.Application, Services: m.Services, Node: node, Overrides: project.Consents{EmptyVolumes: m.GivenUp}}
 }
 
 // previewMoves prints the risks of each move, as if the new node had its labels. A move that would fail is tried all the
@@ -173,7 +174,7 @@ func (p *Procedure) stopAndMove(ctx context.Context, all, some []succession.Move
 		if len(some) == 0 || len(m.Pauses) == 0 {
 			continue
 		}
-		if err := p.do(ctx, Intent{Verb: Stop, Application: m.Application, Services: m.Pauses}); err != nil {
+		if err := p.do(ctx, plan.Intent{Verb: plan.Stop, Application: m.Application, Services: m.Pauses}); err != nil {
 			return err
 		}
 	}
@@ -189,7 +190,7 @@ func (p *Procedure) stopAndMove(ctx context.Context, all, some []succession.Move
 func (p *Procedure) startClients(ctx context.Context, moves []succession.Move) (failures error) {
 	for _, m := range moves {
 		if len(m.Pauses) > 0 {
-			err := p.do(ctx, Intent{Verb: Start, Application: m.Application, Services: m.Pauses})
+			err := p.do(ctx, plan.Intent{Verb: plan.Start, Application: m.Application, Services: m.Pauses})
 			failures = errors.Join(failures, err)
 		}
 	}

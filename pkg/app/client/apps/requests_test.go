@@ -16,6 +16,7 @@ import (
 
 	"github.com/corebox-os/corebox/pkg/app/client/appstatus"
 	"github.com/corebox-os/corebox/pkg/app/client/nodeapi"
+	"github.com/corebox-os/corebox/pkg/app/client/plan"
 	"github.com/corebox-os/corebox/pkg/app/store/records"
 	"github.com/corebox-os/corebox/pkg/cluster/registry"
 	"github.com/corebox-os/corebox/pkg/control/keys"
@@ -142,7 +143,7 @@ func TestALookGoesByTheStoreIfTheExpectedNodesAreWrong(t *testing.T) {
 	c := newShop(t)
 	earlier, err := records.Load(t.Context(), c.store, false)
 	require.NoError(t, err)
-	c.succeed(yes(Intent{Verb: Move, Node: "n2"}))
+	c.succeed(yes(plan.Intent{Verb: plan.Move, Node: "n2"}))
 	c.locked(func() { c.exited = "web" }) // which only n2 can tell
 	hangsOnN1 := func(node string) {
 		if node == "n1" {

@@ -18,7 +18,7 @@ import (
 // This file has examples of a restore that has several snapshots, copies or services to choose from.
 
 func restoreOf(snapshot string, services ...string) command {
-	return yes(Intent{Verb: Restore, Services: services, Restore: plan.RestoreOptions{Snapshot: snapshot}})
+	return yes(plan.Intent{Verb: plan.Restore, Services: services, Restore: plan.RestoreOptions{Snapshot: snapshot}})
 }
 
 func (c *cluster) outputOf(cmd command) string {
@@ -46,14 +46,14 @@ func successor(t *testing.T) *cluster {
 
 func firstRestore(edit func(*file)) command {
 	cmd := deploy(edit)
-	cmd.Verb, cmd.Node = Restore, "n2"
+	cmd.Verb, cmd.Node = plan.Restore, "n2"
 	return cmd
 }
 
 func TestALaterSnapshotOfTheOldClusterIsOffered(t *testing.T) {
 	c := successor(t)
 	c.succeed(firstRestore(func(*file) {}))
-	c.succeed(yes(Intent{Verb: BackUp}))
+	c.succeed(yes(plan.Intent{Verb: plan.BackUp}))
 	c.succeed(restoreOf(""))
 	c.addSnapshot(c.snapshots[0], "final", []int{1, 2}, "db", "tables=12")
 	c.changesNothing(func() {
@@ -62,11 +62,11 @@ func TestALaterSnapshotOfTheOldClusterIsOffered(t *testing.T) {
 		require.Regexp(t, `final +\S+Z +- +12 +old +- +the latest of another cluster\n +`+c.snapshots[1].ID[:8]+` .* this `, err)
 		require.ErrorContains(t, err, "\n  appctl restore -p shop db --snapshot final\n")
 	})
-	c.succeed(yes(Intent{Verb: BackUp}))
+	c.succeed(yes(plan.Intent{Verb: plan.BackUp}))
 	c.changesNothing(func() { c.fail(restoreOf(""), "--snapshot final") })
 	c.succeed(restoreOf("final"))
 	require.Equal(t, []int{1, 2}, c.view().Rows)
-	c.succeed(yes(Intent{Verb: BackUp}))
+	c.succeed(yes(plan.Intent{Verb: plan.BackUp}))
 	c.succeed(restoreOf(""))
 }
 
@@ -74,29 +74,29 @@ func TestTheSnapshotOfAnEmptyInstallationIsNotTakenUnasked(t *testing.T) {
 	c := successor(t)
 	c.succeed(deploy(func(*file) {}))
 	c.locked(c.write)
-	c.succeed(yes(Intent{Verb: BackUp}))
+	c.succeed(yes(plan.Intent{Verb: plan.BackUp}))
 	c.changesNothing(func() { c.fail(restoreOf(""), "--snapshot lost") })
 	c.succeed(restoreOf("lost"))
 	c.changesNothing(func() { c.fail(restoreOf(""), "has started without data") })
-	c.succeed(yes(Intent{Verb: BackUp}))
+	c.succeed(yes(plan.Intent{Verb: plan.BackUp}))
 	c.succeed(restoreOf(""))
 
 	emptying := deploy(func(f *file) { f.Volume = "other" })
 	emptying.Overrides.EmptyVolumes = []string{"db"}
 	c.succeed(emptying)
-	c.succeed(yes(Intent{Verb: BackUp}))
+	c.succeed(yes(plan.Intent{Verb: plan.BackUp}))
 	c.changesNothing(func() { c.fail(restoreOf(""), "has started without data") })
 }
 
 func TestTheSnapshotOfAMigrationThatWasRolledBackIsNotTakenUnasked(t *testing.T) {
 	c := newShop(t)
 	c.succeed(deploy(func(f *file) { f.Migration = "2" }))
-	c.succeed(yes(Intent{Verb: BackUp}))
+	c.succeed(yes(plan.Intent{Verb: plan.BackUp}))
 	c.succeed(deploy(func(f *file) { f.Port = "8080" }))
 	look := restoreOf("")
 	look.DryRun = true
 	c.succeed(look)
-	c.succeed(yes(Intent{Verb: Rollback, Revision: 1}))
+	c.succeed(yes(plan.Intent{Verb: plan.Rollback, Revision: 1}))
 	c.fail(look, "rolled back, and that may have changed the data since revision 2")
 }
 
@@ -107,7 +107,7 @@ func TestAnyDisplacedCopyComesBack(t *testing.T) {
 	c.locked(c.write)
 	c.succeed(restoreOf(""))
 	c.succeed(restoreOf(""))
-	undo := func(revision int) command { return yes(Intent{Verb: Undo, Revision: revision}) }
+	undo := func(revision int) command { return yes(plan.Intent{Verb: plan.Undo, Revision: revision}) }
 	c.changesNothing(func() {
 		c.fail(undo(2), "is no restore")
 		c.fail(undo(9), "is no restore")
@@ -126,13 +126,13 @@ func TestAnyDisplacedCopyComesBack(t *testing.T) {
 func TestAnUndoDoesNotTakeLaterDataOfTheEarlierNodeForTheDisplacedCopy(t *testing.T) {
 	c := newShop(t)
 	for _, node := range []string{"n2", "n1", "n2"} {
-		c.succeed(yes(Intent{Verb: Restore, Node: node}))
+		c.succeed(yes(plan.Intent{Verb: plan.Restore, Node: node}))
 	}
-	c.changesNothing(func() { c.fail(yes(Intent{Verb: Undo, Revision: 2}), "has been on n1 again") })
+	c.changesNothing(func() { c.fail(yes(plan.Intent{Verb: plan.Undo, Revision: 2}), "has been on n1 again") })
 }
 
 func TestInANewClusterTheDatabaseStaysUpIfItsClientFails(t *testing.T) {
-	for name, wayOn := range map[string]command{"deploy": deploy(func(*file) {}), "start": yes(Intent{Verb: Start})} {
+	for name, wayOn := range map[string]command{"deploy": deploy(func(*file) {}), "start": yes(plan.Intent{Verb: plan.Start})} {
 		t.Run(name, func(t *testing.T) {
 			c := successor(t)
 			c.locked(func() { c.broken = "web" })
@@ -157,7 +157,7 @@ func TestInANewClusterTheDatabaseStaysStoppedIfItFails(t *testing.T) {
 	c.locked(func() { c.broken = "db" })
 	c.fail(firstRestore(func(*file) {}), "the application runs without db")
 	c.reset()
-	c.succeed(yes(Intent{Verb: Start}))
+	c.succeed(yes(plan.Intent{Verb: plan.Start}))
 	require.Equal(t, []int{1}, c.view().Rows)
 }
 
@@ -175,7 +175,7 @@ func TestAServiceThatIsLeftOutLosesItsDataOnlyWithAnOverride(t *testing.T) {
 	c.setBackups()
 	c.succeed(deploy(func(f *file) { f.HasUploads = true }))
 	c.powerOff("n1")
-	restore := yes(Intent{Verb: Restore, Node: "n2", Restore: plan.RestoreOptions{DataOnly: true}})
+	restore := yes(plan.Intent{Verb: plan.Restore, Node: "n2", Restore: plan.RestoreOptions{DataOnly: true}})
 	c.fail(restore, "--empty-volumes")
 	restore.Overrides.EmptyVolumes = []string{"web", "cron"}
 	c.succeed(restore)

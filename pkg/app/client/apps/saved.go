@@ -129,9 +129,7 @@ func (c *Client) reportSaves(s records.Saving) (isSaved bool, err error) {
 			continue
 		}
 		isSaved = true
-		for _, line := range one.lines() {
-			c.Say(line)
-		}
+		c.sayEach("", one.lines())
 	}
 	return isSaved, err
 }

@@ -33,7 +33,7 @@ func (c *Client) SecretUsers(ctx context.Context, secret string) ([]SecretUser, 
 		if len(r.Catalog.InEffect(name).Services) == 0 {
 			continue
 		}
-		found := &facts.Change{Intent: Intent{Application: name}}
+		found := &facts.Change{Intent: plan.Intent{Application: name}}
 		if err := r.ReadStates(ctx, found); err != nil {
 			return nil, fmt.Errorf("cannot tell whether %s needs the secret: %w", name, err)
 		}
@@ -92,7 +92,7 @@ func secretUsers(applications []plan.State, secret string) (users []SecretUser) 
 	var proxies []string
 	for _, a := range applications {
 		for _, s := range a.Services {
-			if a.Name == ProxyApplication {
+			if a.Name == project.ProxyGroup {
 				proxies = append(proxies, s.Nodes...)
 			}
 			if s.RegistryAuth == secret || slices.Contains(slices.Collect(maps.Values(s.Secrets)), secret) {

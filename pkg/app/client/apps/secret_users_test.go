@@ -18,7 +18,7 @@ func TestWhatNeedsASecret(t *testing.T) {
 		on("n2", project.Service{Name: "web", RegistryAuth: "login"}),
 	}}
 	shop.Revision.Routes = []project.Route{{Host: "shop.test", Certificate: "tls"}, {Host: "www.shop.test"}}
-	all := []plan.State{shop, {Name: ProxyApplication, Services: []plan.Service{on("n3", project.Service{Name: "proxy"})}}}
+	all := []plan.State{shop, {Name: project.ProxyGroup, Services: []plan.Service{on("n3", project.Service{Name: "proxy"})}}}
 	for secret, want := range map[string][]SecretUser{
 		"password": {{Name: "shop/db", Nodes: []string{"n1"}}},
 		"login":    {{Name: "shop/web", Nodes: []string{"n2"}}},

@@ -14,7 +14,7 @@ import (
 func (c *Client) Show(change *Change) error {
 	found, note := change.facts, change.Revision.Note
 	isFull := !c.Words.OfNodectl || found.Intent.DryRun
-	isBrief := found.Intent.Verb == Deploy && !found.Intent.DryRun && !c.Words.OfNodectl
+	isBrief := found.Intent.Verb == plan.Deploy && !found.Intent.DryRun && !c.Words.OfNodectl
 	if isBrief {
 		change = change.withoutKept()
 	}
@@ -25,7 +25,7 @@ func (c *Client) Show(change *Change) error {
 	if !c.Words.OfNodectl {
 		c.Say("application: " + strings.TrimSuffix(change.Application+"; "+note, "; "))
 	}
-	isInDiffOfDirectory := found.Intent.Verb == Apply && len(change.Services) == 0
+	isInDiffOfDirectory := found.Intent.Verb == plan.Apply && len(change.Services) == 0
 	if isFull && found.IsRevision && !changesNothing && !isInDiffOfDirectory && c.Table != nil {
 		if err := c.Table(change); err != nil {
 			return err
@@ -39,9 +39,7 @@ func (c *Client) Show(change *Change) error {
 	if !c.Words.OfNodectl {
 		c.showUnsaved(change)
 	}
-	for _, note := range found.Notes {
-		c.Say(note)
-	}
+	c.sayEach("", found.Notes)
 	c.warnOfFollowed(change)
 	c.ShowWarnings(change)
 	isShown := func(line plan.Line) bool {
@@ -51,13 +49,24 @@ func (c *Client) Show(change *Change) error {
 		isWorthALine := line.Step.Action != project.Keep || c.Words.OfNodectl
 		return isFull && isWorthALine || line.Step.Irreversible != ""
 	}
-	for _, sentence := range plan.Sentences(change.Lines, isShown) {
-		c.Say(sentence)
-	}
+	c.sayEach("", plan.Sentences(change.Lines, isShown))
 	if change.Refusal == nil {
 		c.showSteps(change)
 	}
 	return change.Refusal
+}
+
+// sayEach prints each line after a prefix.
+func (c *Client) sayEach(prefix string, lines []string) {
+	for _, line := range lines {
+		c.Say(prefix + line)
+	}
+}
+
+func (c *Client) warnEach(lines []string) {
+	for _, line := range lines {
+		c.Warn(line)
+	}
 }
 
 // withoutKept returns a copy that lacks the services which neither the revision nor a node would change.
@@ -75,7 +84,7 @@ func (change *Change) withoutKept() *Change {
 // showUnsaved names the data of a deploy that no backup will have, unless the project has chosen that.
 func (c *Client) showUnsaved(change *Change) {
 	found := change.facts
-	if found.Intent.Verb != Deploy {
+	if found.Intent.Verb != plan.Deploy {
 		return
 	}
 	if len(c.groups().Unpaid(change.Application)) > 0 { // a backup has it, and the recovery has yet to store the destination
@@ -88,9 +97,7 @@ func (c *Client) showUnsaved(change *Change) {
 
 // ShowWarnings prints only the warnings of the nodes, for a caller that prints the plan as JSON.
 func (c *Client) ShowWarnings(change *Change) {
-	for _, sentence := range plan.Sentences(change.Lines, func(line plan.Line) bool { return line.Step == nil && !line.Fatal }) {
-		c.Warn(sentence)
-	}
+	c.warnEach(plan.Sentences(change.Lines, func(line plan.Line) bool { return line.Step == nil && !line.Fatal }))
 }
 
 func (c *Client) showSteps(change *Change) {
@@ -100,7 +107,7 @@ func (c *Client) showSteps(change *Change) {
 		}
 	}
 	prefix := "risk: "
-	if change.facts.Intent.Verb == Apply { // which shows several applications
+	if change.facts.Intent.Verb == plan.Apply { // which shows several applications
 		prefix += change.Application + ": "
 	}
 	for _, risk := range change.Risks {

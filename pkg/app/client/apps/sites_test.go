@@ -32,8 +32,8 @@ func (c *cluster) respond(status project.Status) {
 func TestAVerbFailsIfASiteThatAnsweredNoLongerDoes(t *testing.T) {
 	c := newSite(t)
 	for _, cmd := range []command{
-		yes(Intent{Verb: BackUp}), deploySite("2"), yes(Intent{Verb: Rollback}), yes(Intent{Verb: Restore}), yes(Intent{Verb: Undo}), yes(Intent{Verb: Restart}),
-		yes(Intent{Verb: Scale, Replicas: map[string]int{"web": 2}}), yes(Intent{Verb: Rotate, Secret: "token"}), yes(Intent{Verb: Move, Node: "n2"}),
+		yes(plan.Intent{Verb: plan.BackUp}), deploySite("2"), yes(plan.Intent{Verb: plan.Rollback}), yes(plan.Intent{Verb: plan.Restore}), yes(plan.Intent{Verb: plan.Undo}), yes(plan.Intent{Verb: plan.Restart}),
+		yes(plan.Intent{Verb: plan.Scale, Replicas: map[string]int{"web": 2}}), yes(plan.Intent{Verb: plan.Rotate, Secret: "token"}), yes(plan.Intent{Verb: plan.Move, Node: "n2"}),
 	} {
 		cmd.meanwhile = func() { c.respond(500) }
 		c.fail(cmd, "https://a.test responds with 500")
@@ -52,9 +52,9 @@ func TestABadResponseAfterANewImageRevertsNothingAndNamesTheWaysBack(t *testing.
 func TestASiteThatFailsAlreadyFailsOnlyTheVerbsThatShouldRepairIt(t *testing.T) {
 	c := newSite(t)
 	c.respond(500)
-	c.succeed(yes(Intent{Verb: BackUp}))
-	c.fail(yes(Intent{Verb: Restart}), "responds with 500")
-	c.fail(yes(Intent{Verb: Restore}), "responds with 500")
+	c.succeed(yes(plan.Intent{Verb: plan.BackUp}))
+	c.fail(yes(plan.Intent{Verb: plan.Restart}), "responds with 500")
+	c.fail(yes(plan.Intent{Verb: plan.Restore}), "responds with 500")
 	c.fail(deploySite("2"), "responds with 500")
 	repair := deploySite("3")
 	repair.meanwhile = func() { c.respond(200) }
@@ -62,7 +62,7 @@ func TestASiteThatFailsAlreadyFailsOnlyTheVerbsThatShouldRepairIt(t *testing.T) 
 }
 
 func TestASiteIsNotExpectedToAnswerWithoutAServiceThatWasStopped(t *testing.T) {
-	c, stop := newSite(t), yes(Intent{Verb: Stop, Services: []string{"db"}})
+	c, stop := newSite(t), yes(plan.Intent{Verb: plan.Stop, Services: []string{"db"}})
 	stop.meanwhile = func() { c.respond(500) }
 	c.succeed(stop)
 }
@@ -79,10 +79,10 @@ func TestASiteThatHasNeverAnsweredIsAWarning(t *testing.T) {
 func TestAPlanThatMovesASiteOrItsProxySaysWhereTheDomainHasToLead(t *testing.T) {
 	c := newSite(t)
 	for want, cmd := range map[string]command{
-		"a.test has to lead to the ports 80 and 443 of n1":             yes(Intent{Verb: Move, Node: "n2"}),
-		"the proxy stays on n1; 'appctl https --node NODE' moves it":   yes(Intent{Verb: Move, Node: "n3"}),
-		"a.test has to lead to the ports 80 and 443 of n2":             {Intent: Intent{Verb: SetProxy, Application: ProxyApplication, Proxy: plan.ProxyOptions{Node: "n2"}}},
-		"a.test has to lead to the node on which 'appctl https --node": yes(Intent{Verb: RemoveNode, Node: "n1"}),
+		"a.test has to lead to the ports 80 and 443 of n1":             yes(plan.Intent{Verb: plan.Move, Node: "n2"}),
+		"the proxy stays on n1; 'appctl https --node NODE' moves it":   yes(plan.Intent{Verb: plan.Move, Node: "n3"}),
+		"a.test has to lead to the ports 80 and 443 of n2":             {Intent: plan.Intent{Verb: plan.SetProxy, Application: project.ProxyGroup, Proxy: plan.ProxyOptions{Node: "n2"}}},
+		"a.test has to lead to the node on which 'appctl https --node": yes(plan.Intent{Verb: plan.RemoveNode, Node: "n1"}),
 	} {
 		cmd.DryRun = true
 		o := c.do(cmd)
@@ -93,8 +93,8 @@ func TestAPlanThatMovesASiteOrItsProxySaysWhereTheDomainHasToLead(t *testing.T) 
 }
 
 func TestARestoreThatBreaksASiteNamesItsUndo(t *testing.T) {
-	c, restore := newSite(t), yes(Intent{Verb: Restore})
-	c.succeed(yes(Intent{Verb: BackUp}))
+	c, restore := newSite(t), yes(plan.Intent{Verb: plan.Restore})
+	c.succeed(yes(plan.Intent{Verb: plan.BackUp}))
 	restore.meanwhile = func() { c.respond(500) }
 	c.fail(restore, "'appctl restore -p shop --undo' brings the earlier data")
 }
@@ -105,13 +105,13 @@ func TestARestoreThatIsUndoneWhileItWaitsForItsSiteFails(t *testing.T) {
 	client.patience, client.Table = time.Minute, func(*Change) error { return nil }
 	client.Say = func(line string) {
 		if strings.Contains(line, "waiting until https://a.test answers") {
-			undo := yes(Intent{Verb: Undo})
+			undo := yes(plan.Intent{Verb: plan.Undo})
 			undo.meanwhile = func() { c.respond(200) }
 			c.succeed(undo)
 		}
 	}
 	defer client.Close()
-	change, err := client.Propose(t.Context(), Intent{Verb: Restore, Application: "shop", Yes: true})
+	change, err := client.Propose(t.Context(), plan.Intent{Verb: plan.Restore, Application: "shop", Yes: true})
 	require.NoError(t, err)
 	c.respond(500)
 	require.ErrorContains(t, client.Run(t.Context(), change), "revision 3 was superseded by revision 4 before it worked")
@@ -124,7 +124,7 @@ func TestARecoveryFailsForASiteThatTheNewProxyHasNeverSeenAnswer(t *testing.T) {
 	from, heir := lost.save(), lost.heir(t)
 	heir.respond(500)
 	require.ErrorContains(t, heir.recover(from), "back, but not working: shop")
-	heir.fail(yes(Intent{Verb: Restart}), "responds with 500")
+	heir.fail(yes(plan.Intent{Verb: plan.Restart}), "responds with 500")
 	heir.respond(200)
 	require.NoError(t, heir.recover(from))
 }
@@ -143,7 +143,7 @@ func TestADeployCorrectsItsPlanIfAnotherHasStartedTheProxyFirst(t *testing.T) {
 	c, first := newShop(t), deploySite("1")
 	c.respond(200)
 	first.meanwhile = func() {
-		c.succeed(command{Intent: Intent{Verb: SetProxy, Application: ProxyApplication, Yes: true, Proxy: plan.ProxyOptions{Node: "n2"}}})
+		c.succeed(command{Intent: plan.Intent{Verb: plan.SetProxy, Application: project.ProxyGroup, Yes: true, Proxy: plan.ProxyOptions{Node: "n2"}}})
 	}
 	output := strings.Join(c.do(first).output, "\n")
 	require.Regexp(t, `a.test has to lead to the ports 80 and 443 of n1(?s:.*)a.test has to lead to the ports 80 and 443 of n2 \S+, not of n1`, output)

@@ -15,8 +15,8 @@ func TestACopyOfRelease080IsClosedByItsNextDeploy(t *testing.T) {
 	c := newShopWithSpare(t)
 	c.succeed(deployOfStaging(func(*file) {}))
 	c.put(string(keys.Terms("staging")), encode(project.Terms{Revision: 1, Causes: map[int]project.Cause{1: {Verb: "restore", CopyOf: "shop"}}}))
-	c.succeed(ofStaging(yes(Intent{Verb: Stop})))
-	c.succeed(ofStaging(yes(Intent{Verb: Start})))
+	c.succeed(ofStaging(yes(plan.Intent{Verb: plan.Stop})))
+	c.succeed(ofStaging(yes(plan.Intent{Verb: plan.Start})))
 	confined, warning := c.confinementOf(t, "staging")
 	require.Equal(t, "none", confined)
 	require.Regexp(t, "it is a copy of shop.*'appctl deploy.*' confines it", warning)
@@ -36,7 +36,7 @@ func TestWhatRelease080HasDeployedEmptyIsNotBack(t *testing.T) {
 	for name, wayOn := range map[string]func(*cluster) RecoveryOptions{
 		"given up": func(*cluster) RecoveryOptions { return RecoveryOptions{Node: "n2", EmptyVolumes: []string{"shop"}} },
 		"restored": func(c *cluster) RecoveryOptions {
-			c.succeed(yes(Intent{Verb: Restore, Restore: plan.RestoreOptions{Snapshot: lost.snapshots[0].ID}}))
+			c.succeed(yes(plan.Intent{Verb: plan.Restore, Restore: plan.RestoreOptions{Snapshot: lost.snapshots[0].ID}}))
 			return RecoveryOptions{Node: "n2"}
 		},
 	} {

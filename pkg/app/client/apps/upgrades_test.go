@@ -70,7 +70,7 @@ func TestANewImageOfAClientGetsABackupFirst(t *testing.T) {
 
 func TestAnAdditionalDeclaredBackupOnlyWarnsOfItsFailure(t *testing.T) {
 	c := newShop(t)
-	c.succeed(yes(Intent{Verb: Stop})) // so that its backup stops nothing
+	c.succeed(yes(plan.Intent{Verb: plan.Stop})) // so that its backup stops nothing
 	c.locked(func() { c.backupsFail = true })
 	c.says(deploy(func(f *file) { f.Web = "2" }), "without a backup of db first, because that has failed: the repository is full")
 	require.Equal(t, "2", c.view().Web)
@@ -92,49 +92,49 @@ func TestAFailedUpgradeAndARollbackNameTheSnapshot(t *testing.T) {
 
 	c.locked(c.write)
 	c.succeed(upgrade("4"))
-	c.says(yes(Intent{Verb: Rollback, DryRun: true}), wayBackTo(c.snapshots[2], 4))
-	c.says(yes(Intent{Verb: Rollback, Revision: 1}), wayBackTo(c.snapshots[0], 2))
+	c.says(yes(plan.Intent{Verb: plan.Rollback, DryRun: true}), wayBackTo(c.snapshots[2], 4))
+	c.says(yes(plan.Intent{Verb: plan.Rollback, Revision: 1}), wayBackTo(c.snapshots[0], 2))
 	require.Len(t, c.snapshots, 3, "an earlier image needs none")
-	c.succeed(yes(Intent{Verb: Restore, Restore: plan.RestoreOptions{Snapshot: c.snapshots[0].ID[:8]}}))
+	c.succeed(yes(plan.Intent{Verb: plan.Restore, Restore: plan.RestoreOptions{Snapshot: c.snapshots[0].ID[:8]}}))
 	require.Equal(t, []int{1}, c.view().Rows)
 }
 
 func TestTheLatestSnapshotIsInDoubtAfterAnotherWasRestored(t *testing.T) {
 	c := newUndeclaredShop(t)
-	c.succeed(yes(Intent{Verb: BackUp}))
+	c.succeed(yes(plan.Intent{Verb: plan.BackUp}))
 	c.locked(c.write)
-	c.succeed(yes(Intent{Verb: BackUp}))
-	c.succeed(yes(Intent{Verb: Restore, Restore: plan.RestoreOptions{Snapshot: c.snapshots[0].ID[:8]}}))
-	c.changesNothing(func() { c.fail(yes(Intent{Verb: Restore}), "a restore has since replaced its data") })
+	c.succeed(yes(plan.Intent{Verb: plan.BackUp}))
+	c.succeed(yes(plan.Intent{Verb: plan.Restore, Restore: plan.RestoreOptions{Snapshot: c.snapshots[0].ID[:8]}}))
+	c.changesNothing(func() { c.fail(yes(plan.Intent{Verb: plan.Restore}), "a restore has since replaced its data") })
 
-	c.succeed(yes(Intent{Verb: Undo}))
-	c.succeed(yes(Intent{Verb: Restore}))
-	c.succeed(yes(Intent{Verb: Restore}))
+	c.succeed(yes(plan.Intent{Verb: plan.Undo}))
+	c.succeed(yes(plan.Intent{Verb: plan.Restore}))
+	c.succeed(yes(plan.Intent{Verb: plan.Restore}))
 	require.Equal(t, []int{1, 2}, c.view().Rows)
 }
 
 func TestARestoreOfOneServiceNamesTheDataThatStays(t *testing.T) {
 	c := newUndeclaredShop(t)
 	c.succeed(deploy(func(f *file) { f.Repository, f.HasUploads = "", true }))
-	c.succeed(yes(Intent{Verb: BackUp}))
-	c.says(yes(Intent{Verb: Restore, Services: []string{"db"}, DryRun: true}), "stays as it is now, and may not fit the restored data; 'appctl restore -p shop --snapshot")
+	c.succeed(yes(plan.Intent{Verb: plan.BackUp}))
+	c.says(yes(plan.Intent{Verb: plan.Restore, Services: []string{"db"}, DryRun: true}), "stays as it is now, and may not fit the restored data; 'appctl restore -p shop --snapshot")
 }
 
 func TestASecondTryOfAnUpgradePutsNoSnapshotInDoubt(t *testing.T) {
 	c := newUndeclaredShop(t)
 	c.succeed(upgrade("2"))
-	c.succeed(yes(Intent{Verb: Rollback}))
+	c.succeed(yes(plan.Intent{Verb: plan.Rollback}))
 	c.locked(c.write)
 	c.succeed(upgrade("2"))
-	c.succeed(yes(Intent{Verb: Restore}))
+	c.succeed(yes(plan.Intent{Verb: plan.Restore}))
 	require.Equal(t, []int{1, 2}, c.view().Rows)
 }
 
 func TestNoWayBackTakesAnEarlierImageForAMovedTag(t *testing.T) {
 	c := newUndeclaredShop(t)
 	c.says(deploy(func(f *file) { f.Repository, f.DB = "", "2" }), "has moved")
-	for _, verb := range []plan.Verb{Restore, Undo, Rollback} {
-		o := c.do(yes(Intent{Verb: verb}))
+	for _, verb := range []plan.Verb{plan.Restore, plan.Undo, plan.Rollback} {
+		o := c.do(yes(plan.Intent{Verb: verb}))
 		require.NoError(t, o.err, verb)
 		require.NotContains(t, strings.Join(o.output, "\n"), "has moved", verb)
 		c.settle()
@@ -173,7 +173,7 @@ func TestAnAutomaticUpdateOfASiteIsATransactionWithItsDatabase(t *testing.T) {
 	require.NoError(t, err)
 	require.Contains(t, string(terms), `"transaction":{"node":"n1"`)
 	require.Empty(t, c.exposed)
-	c.says(yes(Intent{Verb: Rollback, DryRun: true}), wayBackTo(c.snapshots[0], 2))
+	c.says(yes(plan.Intent{Verb: plan.Rollback, DryRun: true}), wayBackTo(c.snapshots[0], 2))
 }
 
 func TestAnAutomaticUpdateOfASiteIsHeldBackWithoutATransaction(t *testing.T) {
@@ -236,7 +236,7 @@ func TestAnAutomaticUpdateWaitsForABackupThatWorks(t *testing.T) {
 
 func TestABackupStopsNothingForARevisionThatItsPlanHasNotSeen(t *testing.T) {
 	c := newUndeclaredShop(t)
-	backUp := yes(Intent{Verb: BackUp})
+	backUp := yes(plan.Intent{Verb: plan.BackUp})
 	backUp.meanwhile = func() { c.succeed(deploy(func(*file) {})) }
 	c.reset()
 	c.fail(backUp, "another revision than the plan")

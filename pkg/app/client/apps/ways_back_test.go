@@ -10,6 +10,8 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/corebox-os/corebox/pkg/app/backup/transfer"
+	"github.com/corebox-os/corebox/pkg/app/client/appstatus"
+	"github.com/corebox-os/corebox/pkg/app/client/plan"
 	"github.com/corebox-os/corebox/pkg/app/store/records"
 	"github.com/corebox-os/corebox/pkg/control/rollout"
 	"github.com/corebox-os/corebox/pkg/model/project"
@@ -25,7 +27,7 @@ func TestAFailedRollbackNamesTheSnapshotFromBeforeTheUpgrade(t *testing.T) {
 	c := newUndeclaredShop(t)
 	c.succeed(deploy(func(f *file) { f.Repository, f.DB = "", "2" }))
 	c.locked(func() { c.broken = "db" })
-	rollback := yes(Intent{Verb: Rollback, Revision: 1})
+	rollback := yes(plan.Intent{Verb: plan.Rollback, Revision: 1})
 	failure := c.do(rollback).err
 	c.settle()
 	require.Len(t, c.snapshots, 2, "the rollback has taken one of its own")
@@ -33,7 +35,7 @@ func TestAFailedRollbackNamesTheSnapshotFromBeforeTheUpgrade(t *testing.T) {
 	require.NotContains(t, failure.Error(), c.snapshots[1].ID[:8])
 
 	c.report("n1", "shop")
-	status, err := c.client().List(t.Context(), "shop", Full)
+	status, err := c.client().List(t.Context(), "shop", appstatus.Full)
 	require.NoError(t, err)
 	require.Contains(t, status[0].Notes, wayBackTo(c.snapshots[0], 2))
 
@@ -73,14 +75,14 @@ func TestTheTimeoutOfARestoreIsOnlyForItsRevision(t *testing.T) {
 	restored := latest().Number
 	c.succeed(deploy(func(f *file) { f.Script = "next" }))
 	require.Equal(t, usual, latest().Allowance())
-	c.succeed(yes(Intent{Verb: Rollback, Revision: restored}))
+	c.succeed(yes(plan.Intent{Verb: plan.Rollback, Revision: restored}))
 	require.Equal(t, usual, latest().Allowance())
 }
 
 // lackingFiles returns a snapshot of db with the script "first", which had no space for that file.
 func lackingFiles(c *cluster) snapshot {
 	c.succeed(deploy(func(f *file) { f.Script = "first" }))
-	c.succeed(yes(Intent{Verb: BackUp}))
+	c.succeed(yes(plan.Intent{Verb: plan.BackUp}))
 	made := c.snapshots[len(c.snapshots)-1]
 	for i, s := range made.definition.Services {
 		made.definition.Services[i] = s.WithoutFiles()

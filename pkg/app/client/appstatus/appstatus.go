@@ -12,6 +12,7 @@ import (
 
 	"github.com/corebox-os/corebox/pkg/app/client/catalog"
 	"github.com/corebox-os/corebox/pkg/app/store/judge"
+	"github.com/corebox-os/corebox/pkg/base/lists"
 	"github.com/corebox-os/corebox/pkg/base/size"
 	"github.com/corebox-os/corebox/pkg/cluster/registry"
 	"github.com/corebox-os/corebox/pkg/control/rollout"
@@ -95,13 +96,10 @@ func (d Data) Size() string {
 
 // IsLeftBehind reports whether its service now has its data on another node. After a restore, that data is the older one.
 func (d Data) IsLeftBehind(s rollout.Status) bool {
-	for _, p := range s.Goal().Services {
+	return s.Name == d.Group && slices.ContainsFunc(s.Goal().Services, func(p project.Placement) bool {
 		isElsewhere := p.DataNode.Node != "" && p.DataNode.Node != d.Node
-		if s.Name == d.Group && isElsewhere && slices.Contains(d.Services, p.Name) {
-			return true
-		}
-	}
-	return false
+		return isElsewhere && slices.Contains(d.Services, p.Name)
+	})
 }
 
 // IsScheduled reports whether a service is a job, whose runs leave no container.
@@ -124,9 +122,7 @@ func (a Application) Select(names []string) ([]Service, error) {
 
 // WithDependents adds to some services those that are restarted along with them, also by way of other services.
 func (a Application) WithDependents(some []Service) (names []string) {
-	for _, s := range some {
-		names = append(names, s.Name)
-	}
+	names = lists.Map(some, func(s Service) string { return s.Name })
 	for _, s := range a.Services { // each comes after the services that it depends on
 		follows := slices.ContainsFunc(s.restartsWith, func(name string) bool { return slices.Contains(names, name) })
 		if follows && !slices.Contains(names, s.Name) {
@@ -194,17 +190,10 @@ func (a Application) HasLeftovers() bool {
 
 // URLs returns the addresses of all services, with the sites before the plain ports.
 func (a Application) URLs() []string {
-	var sites, ports []string
-	for _, s := range a.Services {
-		for _, url := range s.URLs {
-			if strings.HasPrefix(url, "tcp:") {
-				ports = append(ports, url)
-			} else {
-				sites = append(sites, url)
-			}
-		}
-	}
-	return append(sites, ports...)
+	all := lists.FlatMap(a.Services, func(s Service) []string { return s.URLs })
+	isPort := func(url string) bool { return strings.HasPrefix(url, "tcp:") }
+	ports := lists.Filter(all, isPort)
+	return append(slices.DeleteFunc(all, isPort), ports...)
 }
 
 func figures(i Instance) []string {
@@ -237,12 +226,9 @@ func (a Application) backupOf(d Data) string {
 // saverOf returns the service whose last backup has some data, or whose first backup will.
 func (a Application) saverOf(d Data) (_ Service, isSaved bool) {
 	isOutOfReach := d.Kind != "" && slices.ContainsFunc(a.coverage, func(c catalog.Coverage) bool { return d.IsNamed(c.Data) && !c.IsSaved() })
-	for _, s := range a.Services {
-		if !isOutOfReach && catalog.Covers(s.saved, d.Stored) && slices.Contains(d.Services, s.Name) {
-			return s, true
-		}
-	}
-	return Service{}, false
+	return lists.Find(a.Services, func(s Service) bool {
+		return !isOutOfReach && catalog.Covers(s.saved, d.Stored) && slices.Contains(d.Services, s.Name)
+	})
 }
 
 // whyUnsaved is for data that the last backups lack.

@@ -8,6 +8,7 @@ import (
 	"github.com/corebox-os/corebox/pkg/app/client/catalog"
 	"github.com/corebox-os/corebox/pkg/app/client/plan"
 	"github.com/corebox-os/corebox/pkg/app/store/judge"
+	"github.com/corebox-os/corebox/pkg/base/lists"
 	"github.com/corebox-os/corebox/pkg/box/rehearsal"
 	"github.com/corebox-os/corebox/pkg/cluster/registry"
 	"github.com/corebox-os/corebox/pkg/control/rollout"
@@ -98,9 +99,7 @@ func describe(f facts, words advice.Words) Application {
 	if f.Nodes[f.Failure.Node] != nil {
 		a.failedOn = f.Failure.Node
 	}
-	for _, p := range f.Target.Services {
-		a.failedWith = append(a.failedWith, p.Name)
-	}
+	a.failedWith = lists.Map(f.Target.Services, func(p project.Placement) string { return p.Name })
 	return a
 }
 
@@ -112,10 +111,9 @@ func (f facts) describeService(judged judge.Service) Service {
 			s.URLs = append(s.URLs, "https://"+route.Name())
 		}
 	}
-	if at := slices.IndexFunc(f.plans, func(p plan.ServicePlan) bool { return p.Name == s.Name }); at >= 0 {
-		s.Image, s.URLs = f.plans[at].Image, append(s.URLs, f.plans[at].URLs...)
-		s.restartsWith = f.plans[at].RestartsWith
-	}
+	planned := lists.First(f.plans, func(p plan.ServicePlan) bool { return p.Name == s.Name })
+	s.Image, s.URLs = planned.Image, append(s.URLs, planned.URLs...)
+	s.restartsWith = planned.RestartsWith
 	for _, r := range slices.Backward(f.reports) { // the reports on a job's runs come first
 		if r.Service != s.Name {
 			continue

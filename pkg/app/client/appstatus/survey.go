@@ -281,10 +281,7 @@ func completeOnes[T project.Vitals | project.Stored](f *facts, what string, resp
 
 func (s survey) askProxies(ctx context.Context, f *facts) {
 	defer s.takeSlot()()
-	var proxies []registry.Node
-	for _, name := range slices.Sorted(maps.Keys(f.Proxy.Certificates)) {
-		proxies = append(proxies, f.nodes[name])
-	}
+	proxies := lists.Map(slices.Sorted(maps.Keys(f.Proxy.Certificates)), func(name string) registry.Node { return f.nodes[name] })
 	f.Visits = map[string][]project.FreshVisit{}
 	for _, response := range nodeapi.Visits.Ask(ctx, s.Nodes, proxies, s.Visits, nodeapi.Group{Name: f.Name}) {
 		f.Visits[response.Node] = response.Values

@@ -13,6 +13,7 @@ import (
 
 	"github.com/corebox-os/corebox/pkg/app/client/plan"
 	"github.com/corebox-os/corebox/pkg/base/cli"
+	"github.com/corebox-os/corebox/pkg/base/lists"
 	"github.com/corebox-os/corebox/pkg/control/keys"
 	"github.com/corebox-os/corebox/pkg/control/rollout"
 	"github.com/corebox-os/corebox/pkg/model/project"
@@ -150,10 +151,7 @@ func relativeTo(dir string, paths map[string]string) map[string]string {
 
 // readApplied gets the records of all groups in one request.
 func (c *Catalog) readApplied(ctx context.Context) error {
-	var wanted []rawKey
-	for name := range c.Groups {
-		wanted = append(wanted, keys.Applied(name))
-	}
+	wanted := lists.Map(slices.Collect(maps.Keys(c.Groups)), keys.Applied)
 	return c.store.getEach(ctx, wanted...)
 }
 
@@ -270,10 +268,8 @@ func (c *Catalog) checkBeside(d Draft, others []Draft) error {
 
 // commonHost returns a name for HTTPS that two lists have, or "".
 func commonHost(a, b []project.Route) string {
-	for _, route := range a {
-		if slices.ContainsFunc(b, func(other project.Route) bool { return other.Host == route.Host }) {
-			return route.Host
-		}
+	isInBoth := func(route project.Route) bool {
+		return slices.ContainsFunc(b, func(other project.Route) bool { return other.Host == route.Host })
 	}
-	return ""
+	return lists.First(a, isInBoth).Host
 }

@@ -9,6 +9,7 @@ import (
 	"strings"
 
 	"github.com/corebox-os/corebox/pkg/app/client/plan"
+	"github.com/corebox-os/corebox/pkg/base/lists"
 	"github.com/corebox-os/corebox/pkg/control/rollout"
 	"github.com/corebox-os/corebox/pkg/model/project"
 )
@@ -31,9 +32,7 @@ func (c *Catalog) Edit(ctx context.Context, group string, verb plan.Verb, note s
 		}
 	}
 	p.Draft.Note, p.Draft.Cause = strings.TrimSpace(note), project.Cause{Verb: string(verb), Services: names}
-	for _, s := range p.Services {
-		p.Draft.Skips = append(p.Draft.Skips, s.Name)
-	}
+	p.Draft.Skips = project.NamesOf(p.Services)
 	return c.rewrite(ctx, p, names, change)
 }
 
@@ -101,11 +100,6 @@ func scale(s project.Service, replicas int) (project.Service, error) {
 	return s.WithScale(replicas), nil
 }
 
-func stoppedOf(services []project.Service) (names []string) {
-	for _, s := range services {
-		if s.IsStopped() {
-			names = append(names, s.Name)
-		}
-	}
-	return names
+func stoppedOf(services []project.Service) []string {
+	return project.NamesOf(lists.Filter(services, project.Service.IsStopped))
 }

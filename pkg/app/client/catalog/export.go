@@ -10,6 +10,7 @@ import (
 
 	"github.com/corebox-os/corebox/pkg/app/client/plan"
 	"github.com/corebox-os/corebox/pkg/app/export"
+	"github.com/corebox-os/corebox/pkg/base/lists"
 	"github.com/corebox-os/corebox/pkg/cluster/local"
 	"github.com/corebox-os/corebox/pkg/model/project"
 )
@@ -102,9 +103,6 @@ func (c *Catalog) Differences(ctx context.Context, name string, s plan.Source) (
 }
 
 // started has only the definitions, because no file says that a service is stopped, or which node it has got.
-func started(p Project) (state plan.State) {
-	for _, s := range p.Services {
-		state.Services = append(state.Services, plan.Service{Service: s.Start()})
-	}
-	return state
+func started(p Project) plan.State {
+	return plan.State{Services: lists.Map(p.Services, func(s project.Service) plan.Service { return plan.Service{Service: s.Start()} })}
 }

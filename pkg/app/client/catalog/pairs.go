@@ -3,6 +3,8 @@ package catalog
 import (
 	"bytes"
 
+	"github.com/corebox-os/corebox/pkg/base/lists"
+	"github.com/corebox-os/corebox/pkg/node/config/document"
 	"github.com/corebox-os/corebox/pkg/node/provision"
 )
 
@@ -44,9 +46,7 @@ func (p pairs) inOrder(first, second *provision.Candidate) []string {
 	key := [2]*provision.Candidate{first, second}
 	problems, isKnown := p.problems[key]
 	if !isKnown {
-		for _, problem := range first.Then(second) {
-			problems = append(problems, problem.String())
-		}
+		problems = lists.Map(first.Then(second), document.Problem.String)
 		p.problems[key] = problems
 	}
 	return problems

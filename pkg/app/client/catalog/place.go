@@ -51,9 +51,7 @@ func (c *Catalog) Place(ctx context.Context, d Draft) (Draft, error) {
 	if err != nil {
 		return d, err
 	}
-	for _, name := range slices.Sorted(maps.Keys(c.Nodes)) {
-		pl.Nodes = append(pl.Nodes, c.Nodes[name])
-	}
+	pl.Nodes = lists.InKeyOrder(c.Nodes)
 	if err := c.inheritDataNodes(ctx, d, pl); err != nil {
 		return d, err
 	}
@@ -70,12 +68,10 @@ func (c *Catalog) Place(ctx context.Context, d Draft) (Draft, error) {
 	if err := c.checkAbilities(d, pl); err != nil {
 		return d, err
 	}
-	m.DataNodes, d.Services = pl.DataNodes, nil
+	m.DataNodes = pl.DataNodes
 	d.Stopped, d.Routes = stoppedOf(pl.Services), routesOf(pl.Services)
 	d.Jobs, d.Locks = jobsAndLocksOf(pl.Services)
-	for _, e := range m.Services {
-		d.Services = append(d.Services, e.Placement)
-	}
+	d.Services = lists.Map(m.Services, func(e project.Entry) project.Placement { return e.Placement })
 	if err := c.addConsents(ctx, d, &m); err != nil {
 		return d, err
 	}

@@ -80,12 +80,7 @@ func (p Project) Only(names []string) []project.Service {
 
 // WithSharers adds the services that must be on one node with some others, because they share data. It adds none of apart.
 func (p Project) WithSharers(named []string, apart ...string) (names []string, err error) {
-	add := func(name string) {
-		names = lists.AppendNew(names, name)
-	}
-	for _, name := range named {
-		add(name)
-	}
+	names = lists.AppendNew(names, named...)
 	for i := 0; i < len(names); i++ {
 		at := p.Index(names[i])
 		if at < 0 {
@@ -96,7 +91,7 @@ func (p Project) WithSharers(named []string, apart ...string) (names []string, e
 		}
 		for _, other := range p.Services {
 			if staysWith(other, p.Services[at]) && !slices.Contains(apart, other.Name) {
-				add(other.Name)
+				names = lists.AppendNew(names, other.Name)
 			}
 		}
 	}
@@ -113,13 +108,8 @@ func staysWith(other, s project.Service) bool {
 }
 
 // WithBackups names the services that have their own backups, or the cluster's.
-func (p Project) WithBackups() (names []string) {
-	for _, s := range p.Services {
-		if s.Tasks().Backup != nil {
-			names = append(names, s.Name)
-		}
-	}
-	return names
+func (p Project) WithBackups() []string {
+	return project.NamesOf(lists.Filter(p.Services, func(s project.Service) bool { return s.Tasks().Backup != nil }))
 }
 
 // Uncovered returns the data of a service that the backups of some services lack.

@@ -87,16 +87,13 @@ func (p *definitions) takeSaved(ctx context.Context, saved map[string][]byte) er
 
 // Clash returns the first problem that a node has only with both of two configs, or "".
 func Clash(a, b plan.SavedGroup) string {
-	problemsOf := func(groups ...plan.SavedGroup) (problems []string) {
+	problemsOf := func(groups ...plan.SavedGroup) []string {
 		var report document.Report
 		model := provision.NewModel(nil) // what it reports for the lack of applets, it reports for either config alone too
 		for _, g := range groups {
 			model.Put(g.Name, provision.Document{Name: g.Name, Text: g.Document}, &report)
 		}
-		for _, problem := range report.Errors() {
-			problems = append(problems, problem.String())
-		}
-		return problems
+		return lists.Map(report.Errors(), document.Problem.String)
 	}
 	known := slices.Concat(problemsOf(a), problemsOf(b))
 	return lists.First(problemsOf(b, a), func(problem string) bool { return !slices.Contains(known, problem) })

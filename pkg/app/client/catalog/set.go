@@ -12,6 +12,7 @@ import (
 
 	"github.com/corebox-os/corebox/pkg/app/store/gateway"
 	"github.com/corebox-os/corebox/pkg/app/store/records"
+	"github.com/corebox-os/corebox/pkg/base/lists"
 	"github.com/corebox-os/corebox/pkg/cluster/events"
 	"github.com/corebox-os/corebox/pkg/cluster/keyspace"
 	"github.com/corebox-os/corebox/pkg/control/keys"
@@ -178,20 +179,17 @@ func (c *Catalog) termsOf(ctx context.Context, d Draft, history []rollout.Revisi
 
 // returning names the services that go back to the stable revision's image from the image of a revision which was never done.
 // As in a revert, that is no request to downgrade their data.
-func (c *Catalog) returning(ctx context.Context, d Draft) (names []string) {
+func (c *Catalog) returning(ctx context.Context, d Draft) []string {
 	stable := c.Rollouts[d.Group].Stable
 	if c.Groups[d.Group].Latest().Is(stable) {
 		return nil
 	}
 	before := c.ServicesAt(ctx, d.Group, stable)
 	services, _ := c.servicesOf(ctx, d.Group, d.Text) // Place has read them
-	for _, s := range services {
+	return project.NamesOf(lists.Filter(services, func(s project.Service) bool {
 		hadImage := func(old project.Service) bool { return old.Name == s.Name && old.ImageDigest() == s.ImageDigest() }
-		if slices.ContainsFunc(before, hadImage) {
-			names = append(names, s.Name)
-		}
-	}
-	return names
+		return slices.ContainsFunc(before, hadImage)
+	}))
 }
 
 // Refresh reads the groups again.

@@ -11,15 +11,11 @@ import (
 // which services have such data, so a command asks the nodes. See project.Service.UndeclaredMounts.
 
 // PossibleWriters returns the services of a project that would get backups if they had written to an undeclared mount.
-func (c *Catalog) PossibleWriters(p Project) (names []string) {
+func (c *Catalog) PossibleWriters(p Project) []string {
 	p.writers = project.NamesOf(p.Services)
 	isOnOneNode := len(c.NodesOfAll(p.Draft.Selector, p.placements())) <= 1
-	for _, s := range p.With(&project.ClusterBackup{}).Services {
-		if s.InheritsOnlyUndeclared() && (isOnOneNode || len(s.Data) > 0) {
-			names = append(names, s.Name)
-		}
-	}
-	return names
+	isPossible := func(s project.Service) bool { return s.InheritsOnlyUndeclared() && (isOnOneNode || len(s.Data) > 0) }
+	return project.NamesOf(lists.Filter(p.With(&project.ClusterBackup{}).Services, isPossible))
 }
 
 func (p Project) placements() (all []project.Placement) {

@@ -9,6 +9,7 @@ import (
 
 	"github.com/corebox-os/corebox/pkg/app/client/catalog"
 	"github.com/corebox-os/corebox/pkg/app/client/internal/rewind"
+	"github.com/corebox-os/corebox/pkg/base/lists"
 	"github.com/corebox-os/corebox/pkg/cluster/registry"
 	"github.com/corebox-os/corebox/pkg/model/project"
 )
@@ -36,13 +37,10 @@ func (r *restoration) ofOrigin() string {
 }
 
 // restorable names the services that can get data from the owner's backups. The application itself need have none.
-func (r *restoration) restorable() (names []string) {
-	for _, s := range r.project.Services {
-		if len(s.Data) > 0 && !s.PerNode && slices.Contains(r.saved().WithBackups(), s.Name) {
-			names = append(names, s.Name)
-		}
-	}
-	return names
+func (r *restoration) restorable() []string {
+	return project.NamesOf(lists.Filter(r.project.Services, func(s project.Service) bool {
+		return len(s.Data) > 0 && !s.PerNode && slices.Contains(r.saved().WithBackups(), s.Name)
+	}))
 }
 
 func (r *restoration) wantCopy(ctx context.Context) (err error) {
@@ -60,9 +58,7 @@ func (r *restoration) wantCopy(ctx context.Context) (err error) {
 	if err := r.checkApart(ctx); err != nil {
 		return err
 	}
-	if err := r.chooseReaders(); err != nil {
-		return err
-	}
+	r.chooseReaders()
 	sources, err := r.chooseSnapshots(ctx)
 	if err != nil {
 		return err
@@ -126,7 +122,7 @@ func (r *restoration) checkApart(ctx context.Context) error {
 }
 
 // chooseReaders prefers a node that may know the origin's passwords anyway. A directory has to be on the node that gets the data.
-func (r *restoration) chooseReaders() error {
+func (r *restoration) chooseReaders() {
 	var strangers []string
 	for _, e := range r.project.Entries(r.restored) {
 		node, at := e.DataNode.Node, r.origin.Index(e.Name)
@@ -142,7 +138,6 @@ func (r *restoration) chooseReaders() error {
 	if len(strangers) > 0 {
 		r.warnf("%s: the password of the backups of %s goes to %s for the download, so whoever controls that node can read them all", r.group, r.From, strings.Join(strangers, ", "))
 	}
-	return nil
 }
 
 // withRepositoryOfOrigin returns a service for the request of its data. Its own restore command has precedence, because

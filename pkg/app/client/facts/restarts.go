@@ -46,12 +46,7 @@ func (r *Reader) gatherRestart(ctx context.Context, i plan.Intent) (*Change, err
 		r.warnf("cannot read which services of %s depend on those with 'restart: true'; name them too", app.Name)
 	}
 	restarted := app.WithDependents(chosen)
-	c.Restarts = nil
-	for _, s := range c.Now.Services {
-		if slices.Contains(restarted, s.Name) {
-			c.Restarts = append(c.Restarts, s.Name)
-		}
-	}
+	c.Restarts = c.Now.NamesWhere(func(s plan.Service) bool { return slices.Contains(restarted, s.Name) })
 	c.Wanted = c.Now
 	return c, r.readHealth(ctx, c)
 }
@@ -140,10 +135,9 @@ func (c *Change) loseNode(node string) (isConcerned bool) {
 
 // restartUsersOf wants the restarts that the nodes make when a secret changes, and reports whether there are any.
 func (c *Change) restartUsersOf(secret string) bool {
-	for _, s := range c.Now.Services {
-		if s.KeepsRunning() && slices.Contains(slices.Collect(maps.Values(s.Secrets)), secret) {
-			c.Restarts = append(c.Restarts, s.Name)
-		}
+	usesIt := func(s plan.Service) bool {
+		return s.KeepsRunning() && slices.Contains(slices.Collect(maps.Values(s.Secrets)), secret)
 	}
+	c.Restarts = append(c.Restarts, c.Now.NamesWhere(usesIt)...)
 	return len(c.Restarts) > 0
 }

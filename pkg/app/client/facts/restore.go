@@ -14,6 +14,7 @@ import (
 	"github.com/corebox-os/corebox/pkg/app/client/internal/rewind"
 	"github.com/corebox-os/corebox/pkg/app/client/internal/view"
 	"github.com/corebox-os/corebox/pkg/app/client/plan"
+	"github.com/corebox-os/corebox/pkg/base/lists"
 	"github.com/corebox-os/corebox/pkg/model/project"
 )
 
@@ -203,13 +204,10 @@ func (r *restoration) withImageOfRestic(ctx context.Context, use func(context.Co
 }
 
 // arriving returns the services that get all their data from the restore: the restored services, and the services that share their data.
-func (r *restoration) arriving() (names []string) {
-	for _, s := range r.project.Services {
-		if slices.Contains(r.restored, s.Name) || len(s.Data) > 0 && len(r.project.Uncovered(s.Name, r.restored)) == 0 {
-			names = append(names, s.Name)
-		}
-	}
-	return names
+func (r *restoration) arriving() []string {
+	return project.NamesOf(lists.Filter(r.project.Services, func(s project.Service) bool {
+		return slices.Contains(r.restored, s.Name) || len(s.Data) > 0 && len(r.project.Uncovered(s.Name, r.restored)) == 0
+	}))
 }
 
 // complete makes the project the wanted state. origin names the restored data in the history.

@@ -8,6 +8,7 @@ import (
 
 	"github.com/corebox-os/corebox/pkg/app/backup/transfer"
 	"github.com/corebox-os/corebox/pkg/app/client/plan"
+	"github.com/corebox-os/corebox/pkg/base/lists"
 	"github.com/corebox-os/corebox/pkg/model/project"
 )
 
@@ -38,9 +39,7 @@ func (r *Reader) wantSaved(ctx context.Context, c *Change) error {
 }
 
 func (r *restoration) wantRecovery(ctx context.Context, g *plan.GroupRecovery) error {
-	for _, from := range g.Sources {
-		r.restored = append(r.restored, from.Service)
-	}
+	r.restored = lists.Map(g.Sources, func(from plan.DataSource) string { return from.Service })
 	if err := r.chooseNodes(ctx); err != nil {
 		return err
 	}

@@ -12,6 +12,7 @@ import (
 	"github.com/corebox-os/corebox/pkg/app/client/internal/rewind"
 	"github.com/corebox-os/corebox/pkg/app/client/plan"
 	"github.com/corebox-os/corebox/pkg/app/runs"
+	"github.com/corebox-os/corebox/pkg/base/lists"
 	"github.com/corebox-os/corebox/pkg/model/project"
 )
 
@@ -33,11 +34,11 @@ func (r *restoration) chooseSnapshots(ctx context.Context) (sources []source, er
 	if err != nil {
 		return nil, err
 	}
-	lists, err := r.listSnapshots(ctx)
+	listings, err := r.listSnapshots(ctx)
 	if err != nil {
 		return nil, err
 	}
-	names, picks, err := r.pick(ctx, cluster, lists)
+	names, picks, err := r.pick(ctx, cluster, listings)
 	if err != nil {
 		return nil, err
 	}
@@ -58,7 +59,7 @@ func (r *restoration) chooseSnapshots(ctx context.Context) (sources []source, er
 		if err != nil {
 			return nil, fmt.Errorf("cannot restore service %s, so nothing has changed: %w", name, err)
 		}
-		own := ofService(r.saved(), name, lists[name])
+		own := ofService(r.saved(), name, listings[name])
 		if r.From == "" { // otherwise the node that gets the data may not have reached the repository yet
 			from.listed = slices.DeleteFunc(slices.Clone(own), func(s transfer.Snapshot) bool { return s.ID != from.ID && !s.HasDump() })
 			r.noteOrigin(name, picks[name].Origin)
@@ -73,8 +74,8 @@ func (r *restoration) chooseSnapshots(ctx context.Context) (sources []source, er
 }
 
 // pick returns the restored services, first those whose snapshots the operator has named.
-func (r *restoration) pick(ctx context.Context, cluster string, lists map[string][]transfer.Snapshot) (names []string, picks map[string]backupset.Pick, err error) {
-	q, err := r.query(ctx, cluster, lists)
+func (r *restoration) pick(ctx context.Context, cluster string, listings map[string][]transfer.Snapshot) (names []string, picks map[string]backupset.Pick, err error) {
+	q, err := r.query(ctx, cluster, listings)
 	if err != nil {
 		return nil, nil, err
 	}
@@ -107,11 +108,11 @@ func (r *restoration) pick(ctx context.Context, cluster string, lists map[string
 
 const adviseOnSnapshots = "'appctl snapshots' lists those that --snapshot takes"
 
-func (r *restoration) query(ctx context.Context, cluster string, lists map[string][]transfer.Snapshot) (q backupset.Query, err error) {
+func (r *restoration) query(ctx context.Context, cluster string, listings map[string][]transfer.Snapshot) (q backupset.Query, err error) {
 	var repositories []plan.Repository
 	isNumber := false
 	for _, name := range r.restored {
-		from := backupset.Source{Owner: transfer.Owner{Cluster: cluster, Group: r.owner(), Service: name}, Listing: lists[name]}
+		from := backupset.Source{Owner: transfer.Owner{Cluster: cluster, Group: r.owner(), Service: name}, Listing: listings[name]}
 		from.Owner.Cluster, err = r.makerOf(ctx, from.Owner, from.Listing)
 		if err != nil {
 			return q, err
@@ -198,7 +199,7 @@ func (from source) predates(name string) bool {
 
 // listSnapshots returns the snapshots in each service's repository. If a service that it cannot leave out has none, it names the others.
 func (r *restoration) listSnapshots(ctx context.Context) (map[string][]transfer.Snapshot, error) {
-	lists := map[string][]transfer.Snapshot{}
+	listings := map[string][]transfer.Snapshot{}
 	var failure, lack error
 	var others []string
 	for _, e := range r.saved().Entries(r.restored) {
@@ -227,14 +228,14 @@ func (r *restoration) listSnapshots(ctx context.Context) (map[string][]transfer.
 		default:
 			others = append(others, e.Name)
 		}
-		lists[e.Name], failure = all, cmp.Or(failure, err)
+		listings[e.Name], failure = all, cmp.Or(failure, err)
 	}
 	if len(r.restored) == 0 {
 		failure = lack
 	}
 	switch {
 	case failure == nil:
-		return lists, nil
+		return listings, nil
 	case len(others) == 0:
 		return nil, fmt.Errorf("%w; nothing has changed", failure)
 	}
@@ -296,12 +297,10 @@ func (from source) findFiles(known rewind.Known) {
 
 // recorded returns a service as it was when the snapshot was made.
 func (from source) recorded(name string) (project.Service, bool) {
-	if from.written != nil {
-		if at := slices.IndexFunc(from.written.Services, func(s project.Service) bool { return s.Name == name && len(s.Images) > 0 }); at >= 0 {
-			return from.written.Services[at], true
-		}
+	if from.written == nil {
+		return project.Service{}, false
 	}
-	return project.Service{}, false
+	return lists.Find(from.written.Services, func(s project.Service) bool { return s.Name == name && len(s.Images) > 0 })
 }
 
 // withCommands returns a service with the restore command that goes with the snapshot's dump. While the

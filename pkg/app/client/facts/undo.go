@@ -12,6 +12,7 @@ import (
 	"github.com/corebox-os/corebox/pkg/app/client/plan"
 	"github.com/corebox-os/corebox/pkg/app/runs"
 	"github.com/corebox-os/corebox/pkg/app/store/records"
+	"github.com/corebox-os/corebox/pkg/base/lists"
 	"github.com/corebox-os/corebox/pkg/control/rollout"
 	"github.com/corebox-os/corebox/pkg/model/project"
 )
@@ -144,15 +145,12 @@ func (r *restoration) recall(ctx context.Context, name string, restore, displace
 }
 
 // needingData lists the services that need their data where it was before the restore.
-func (r *restoration) needingData(displaced rollout.Revision) (names []string) {
-	for _, s := range r.project.Services {
+func (r *restoration) needingData(displaced rollout.Revision) []string {
+	return project.NamesOf(lists.Filter(r.project.Services, func(s project.Service) bool {
 		dataNode := records.DataNodeIn(r.Catalog.InEffect(r.group), s.Name)
 		hasMoved := dataNode != project.DataNode{} && dataNode != records.DataNodeIn(displaced, s.Name)
-		if len(s.Data) > 0 && !hasMoved && !slices.Contains(r.overrides().EmptyVolumes, s.Name) {
-			names = append(names, s.Name)
-		}
-	}
-	return names
+		return len(s.Data) > 0 && !hasMoved && !slices.Contains(r.overrides().EmptyVolumes, s.Name)
+	}))
 }
 
 // moveBack gives the services their earlier nodes. A service with data needs a constraint, or it would stay with the restored copy.

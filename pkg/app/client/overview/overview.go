@@ -13,6 +13,7 @@ import (
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 
 	"github.com/corebox-os/corebox/pkg/app/store/judge"
+	"github.com/corebox-os/corebox/pkg/base/lists"
 	"github.com/corebox-os/corebox/pkg/cluster/authority"
 	"github.com/corebox-os/corebox/pkg/cluster/registry"
 	"github.com/corebox-os/corebox/pkg/control/upgrades"
@@ -112,11 +113,7 @@ type facts struct {
 func (f facts) cluster() Cluster {
 	c := Cluster{Nodes: []Node{}, Store: Store{Quorum: f.quorum, Alarms: alarms(f.errors)}}
 	unreachable := f.unreachable()
-	for _, m := range f.members {
-		if !m.IsLearner {
-			c.Store.Voters++
-		}
-	}
+	c.Store.Voters = lists.Count(f.members, func(m *pb.Member) bool { return !m.IsLearner })
 	tunnels := map[string]tunnel.Report{}
 	for _, e := range f.entries {
 		if e.Status != nil && f.quorum {

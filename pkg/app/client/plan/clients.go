@@ -65,15 +65,12 @@ func clients(f Facts) (all []Client) {
 
 // ownClients lists the services of the application that go on running, and use a service or depend on it.
 func (f Facts) ownClients(server string) string {
-	var names []string
-	for _, s := range f.Wanted.Services {
+	names := f.Wanted.NamesWhere(func(s Service) bool {
 		if s.Name == server || !s.KeepsRunning() {
-			continue
+			return false
 		}
 		m := s.Member(f.Wanted.Name)
-		if slices.Contains(slices.Concat(m.Uses, m.Awaits), strings.ToLower(server)) {
-			names = append(names, s.Name)
-		}
-	}
+		return slices.Contains(slices.Concat(m.Uses, m.Awaits), strings.ToLower(server))
+	})
 	return english.WordSeries(names, "and")
 }

@@ -7,6 +7,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/corebox-os/corebox/pkg/base/lists"
 	"github.com/corebox-os/corebox/pkg/model/project"
 )
 
@@ -30,9 +31,7 @@ type ServicePlan struct {
 func Compare(now, wanted State) (plans []ServicePlan) {
 	for _, s := range wanted.Services {
 		p := ServicePlan{Name: s.Name, Nodes: s.Nodes, Mode: modeOf(s.Service), Image: DescribeImage(s.Service), Changes: []string{"added"}, Data: s.Data, URLs: s.URLs}
-		for _, route := range s.Routes {
-			p.Hosts = append(p.Hosts, route.Name())
-		}
+		p.Hosts = lists.Map(s.Routes, project.Route.Name)
 		for _, d := range s.Dependencies() {
 			if d.Restart {
 				p.RestartsWith = append(p.RestartsWith, d.Name)
@@ -61,15 +60,11 @@ func runs(now, wanted State, s Service) bool {
 }
 
 func moves(before, after []string) (changes []string) {
-	for _, node := range after {
-		if !slices.Contains(before, node) {
-			changes = append(changes, "starts on "+node)
-		}
+	for _, node := range without(after, before) {
+		changes = append(changes, "starts on "+node)
 	}
-	for _, node := range before {
-		if !slices.Contains(after, node) {
-			changes = append(changes, "stops on "+node)
-		}
+	for _, node := range without(before, after) {
+		changes = append(changes, "stops on "+node)
 	}
 	return changes
 }

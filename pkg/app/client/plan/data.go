@@ -172,13 +172,10 @@ func risksOfClient(f Facts, wanted Service) []Risk {
 	if !exists || !wanted.KeepsRunning() || now.ImageDigest() == wanted.ImageDigest() || isCutOff(f, wanted) {
 		return nil
 	}
-	var owners []string
-	for _, s := range f.last().Services {
+	owners := f.last().NamesWhere(func(s Service) bool {
 		arrival, arrives := f.arrival(s.Name)
-		if s.Name != wanted.Name && len(s.WrittenData()) > 0 && (!arrives || arrival.Node != "") {
-			owners = append(owners, s.Name)
-		}
-	}
+		return s.Name != wanted.Name && len(s.WrittenData()) > 0 && (!arrives || arrival.Node != "")
+	})
 	if len(owners) == 0 {
 		return nil
 	}

@@ -15,13 +15,10 @@ import (
 // This file decides which data a service can migrate besides its own. See docs/adr/0213-transactions.md.
 
 // databasesOf names the other services of an application whose data a service can reach through their servers.
-func databasesOf(client project.Service, all []project.Service) (names []string) {
-	for _, other := range all {
-		if other.Name != client.Name && mayBeDatabaseOf(client, other) && canConnect(client, other) {
-			names = append(names, other.Name)
-		}
-	}
-	return names
+func databasesOf(client project.Service, all []project.Service) []string {
+	return project.NamesOf(lists.Filter(all, func(other project.Service) bool {
+		return other.Name != client.Name && mayBeDatabaseOf(client, other) && canConnect(client, other)
+	}))
 }
 
 // mayBeDatabaseOf counts any server with data, because any program can be a database. It leaves out a cache, and what stands

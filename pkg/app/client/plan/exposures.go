@@ -124,33 +124,6 @@ func (r Risk) textOfExposure(words advice.Words, application string) string {
 		return text
 	case PortTakenBack:
 		return fmt.Sprintf("%s, so it is for %s only from now on, and other hosts lose it; '%s' in ports keeps it public", port, exposure.Whom(r.Guard), r.Detail)
-	case PortExposedAgain:
-		return port + ", and opens to all hosts again, until the next deploy"
-	case DatabaseOnHost:
-		return fmt.Sprintf("service %s is a database on the host's network, so only the node's firewall keeps other hosts from it; without network_mode it needs none", r.Service)
-	case MetadataCloses:
-		return r.Object + " can no longer read the hoster's metadata service; 'x-corebox: {metadata: true}' keeps that"
-	case MetadataOpensAgain:
-		return r.Object + " can read the hoster's metadata service again, until the next deploy"
-	case SitePortCloses:
-		return "the containers of other applications can no longer reach " + r.Object + " through the port of the proxy; x-corebox.private-ports opens one for them"
 	}
-	return "the containers of other applications can reach " + r.Object + " round the proxy again, until the next deploy"
-}
-
-// summarizeExposure is Summarize for the exposureKinds.
-func summarizeExposure(kind Kind, list string) string {
-	switch kind {
-	case PortTakenBack:
-		return "closes these ports to other hosts: " + list
-	case PortExposedAgain:
-		return "opens these ports to all hosts again: " + list
-	case MetadataCloses:
-		return "keeps " + list + " from the hoster's metadata service"
-	case MetadataOpensAgain:
-		return "lets " + list + " read the hoster's metadata service again"
-	case SitePortCloses:
-		return "keeps other applications from the port of " + list
-	}
-	return "lets other applications reach " + list + " round the proxy again"
+	return port + ", and opens to all hosts again, until the next deploy"
 }

@@ -163,11 +163,14 @@ func (s State) names() (all []string) {
 	return lists.Map(s.Services, func(service Service) string { return service.Name })
 }
 
+// NamesWhere returns the names of the services that match, or nil if none does.
+func (s State) NamesWhere(matches func(Service) bool) []string {
+	return State{Services: lists.Filter(s.Services, matches)}.names()
+}
+
 // routes returns the routes of all services. Each route that the password of its domain covers is locked.
 func (s State) routes() (all []project.Route) {
-	for _, service := range s.Services {
-		all = append(all, service.Routes...)
-	}
+	all = lists.FlatMap(s.Services, func(service Service) []project.Route { return service.Routes })
 	isLocked := project.LockedDomains(all)
 	for i, route := range all {
 		if isLocked[route.Host] {

@@ -9,6 +9,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/corebox-os/corebox/pkg/base/lists"
 	"github.com/corebox-os/corebox/pkg/model/advice"
 	"github.com/corebox-os/corebox/pkg/model/project"
 )
@@ -175,12 +176,10 @@ func (f Facts) predecessorOf(wanted Service) (Service, bool) {
 	if last, existed := f.last().Find(wanted.Name); existed {
 		return last, true
 	}
-	for _, last := range f.last().Services {
-		if _, stays := f.Wanted.Find(last.Name); !stays && overlaps(last.WrittenData(), wanted.WrittenData()) {
-			return last, true
-		}
-	}
-	return Service{}, false
+	return lists.Find(f.last().Services, func(last Service) bool {
+		_, stays := f.Wanted.Find(last.Name)
+		return !stays && overlaps(last.WrittenData(), wanted.WrittenData())
+	})
 }
 
 // WayToPassword says how a database gets the password of a PasswordIgnored.

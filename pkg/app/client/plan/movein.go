@@ -1,14 +1,12 @@
 package plan
 
 import (
-	"fmt"
 	"maps"
 	"slices"
 	"strings"
 
 	"github.com/corebox-os/corebox/pkg/app/client/internal/oldproxy"
 	"github.com/corebox-os/corebox/pkg/app/neighbours"
-	"github.com/corebox-os/corebox/pkg/model/advice"
 )
 
 // This file has the risks of moving in from a host that is no node.
@@ -68,21 +66,4 @@ func risksOfMovingIn(f Facts) (all []Risk) {
 	}
 	slices.SortStableFunc(all, func(a, b Risk) int { return strings.Compare(a.Service, b.Service) })
 	return all
-}
-
-// textOfMovingIn is Text for the kinds that only a move from another host has.
-func (r Risk) textOfMovingIn(words advice.Words, application string) string {
-	switch r.Kind {
-	case OldStops:
-		return fmt.Sprintf("the site on %s stops for the last pass, and stays stopped unless the move fails", r.Detail)
-	case OldPauses:
-		return fmt.Sprintf("the site on %s is down during the last pass", r.Detail)
-	case OldClientsLose:
-		return fmt.Sprintf("while service %s is stopped on %s, it is also down there for %s", r.Service, r.Object, r.Detail)
-	case RunsTwice:
-		return fmt.Sprintf("the site runs both here and on %s until %s, so its jobs run twice, and may send the same mail twice", r.Detail, words.Quote("stop", application))
-	case DomainElsewhere:
-		return r.Object + " is down until you have changed its DNS record"
-	}
-	return fmt.Sprintf("service %s has other values than on %s for %s; its data may need those of then", r.Service, r.Detail, r.Object)
 }

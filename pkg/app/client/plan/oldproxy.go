@@ -22,9 +22,7 @@ func (s State) containers() (all []oldproxy.Container) {
 			Service: service.Name, Image: service.ImageName(), Labels: service.DeclaredLabels(), Environment: service.Environment(),
 			Args: service.Command(), Port: onlyPort(service),
 		}
-		for _, m := range service.VolumeEntries() {
-			c.Targets = append(c.Targets, m.Target)
-		}
+		c.Targets = lists.Map(service.VolumeEntries(), func(m project.VolumeEntry) string { return m.Target })
 		all = append(all, c)
 	}
 	return all
@@ -142,17 +140,6 @@ func risksOfOldProxies(f Facts) []Risk {
 		isLockedCopy := f.CopyOf != "" && f.Wanted.locks(r.Object) // which has only inherited the labels
 		return slices.Contains(lapsed, r) || r.Kind == OldGuardMayLapse && isLockedCopy
 	})
-}
-
-// textOfOldProxy is Text for the kinds of this file.
-func (r Risk) textOfOldProxy() string {
-	switch r.Kind {
-	case OldPasswordLapses:
-		return fmt.Sprintf("%s will be served without the login of %s, which does nothing here; x-corebox.https-auth sets a password", r.Object, r.Detail)
-	case OldFilterLapses:
-		return fmt.Sprintf("%s will be served to all addresses, because %s does nothing here; x-corebox.https-auth sets a password instead", r.Object, r.Detail)
-	}
-	return fmt.Sprintf("%s will be served without %s; check whether that has kept visitors out, as with a password or an address filter", r.Object, r.Detail)
 }
 
 // NamesOldProxy reports whether a wanted service has, or has had, settings for another proxy. Only then does a plan need Proxy.Rivals.

@@ -241,16 +241,13 @@ func health(f Facts, i Intent, p Plan) (h judge.Health) {
 }
 
 // excused returns the services that are meant to run, and that a command is neither asked to repair nor expected to keep working.
-func excused(f Facts, i Intent, h judge.Health) (names []string) {
+func excused(f Facts, i Intent, h judge.Health) []string {
 	repairs := slices.Contains([]Verb{Deploy, Apply, Rollback, Restore, Undo, Start, Restart}, i.Verb)
-	for _, s := range f.Wanted.Services {
+	return f.Wanted.NamesWhere(func(s Service) bool {
 		isAsked := repairs && (len(i.Services) == 0 || slices.Contains(i.Services, s.Name))
 		isMeantToRun := s.KeepsRunning() && !slices.Contains(f.Completed, s.Name)
-		if isMeantToRun && !isAsked && !slices.Contains(h.Services, s.Name) {
-			names = append(names, s.Name)
-		}
-	}
-	return names
+		return isMeantToRun && !isAsked && !slices.Contains(h.Services, s.Name)
+	})
 }
 
 // sites returns the sites that answer now. A command that may be meant as the repair of the other sites vouches for them too.

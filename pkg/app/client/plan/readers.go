@@ -26,7 +26,8 @@ func risksOfReaders(f Facts) (all []Risk) {
 			}
 		}
 		for _, kind := range slices.Sorted(maps.Keys(names)) {
-			list := project.Redact(listSome(names[kind]), project.HiddenOf("", now.Service, wanted.Service))
+			const most = 20 // because a umask makes thousands of files alike
+			list := project.Redact(series.Brief(names[kind], most, ", "), project.HiddenOf("", now.Service, wanted.Service))
 			all = append(all, Risk{Kind: kind, Service: wanted.Name, Object: list})
 		}
 	}
@@ -41,9 +42,4 @@ func describeFile(name string) string {
 		}
 	}
 	return name
-}
-
-// listSome cuts a long list, because a umask makes thousands of files alike.
-func listSome(names []string) string {
-	return series.Brief(names, 20, ", ")
 }

@@ -102,8 +102,7 @@ func (c *Recovery) reselectSecrets(lost LostCluster, node LostNode) {
 // isForEveryNode reports whether all lost nodes have had the whole group. It then conflicts with no other, and has no data to place.
 func (r *GroupRecovery) isForEveryNode() bool {
 	hasConstraints := slices.ContainsFunc(r.manifest.Services, func(e project.Entry) bool { return len(e.Constraints) > 0 })
-	hasData := slices.ContainsFunc(r.services, func(s project.Service) bool { return len(s.Data) > 0 })
-	return len(r.Selector) == 0 && !hasConstraints && !hasData
+	return len(r.Selector) == 0 && !hasConstraints && !r.declaresData()
 }
 
 func (r *GroupRecovery) fit(lost LostCluster, facts registry.Labels, byName rollout.Selector, to Successor) {

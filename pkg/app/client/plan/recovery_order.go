@@ -5,6 +5,7 @@ import (
 	"strings"
 
 	"github.com/corebox-os/corebox/pkg/app/neighbours"
+	"github.com/corebox-os/corebox/pkg/base/lists"
 	"github.com/corebox-os/corebox/pkg/model/project"
 )
 
@@ -38,15 +39,11 @@ func (r *GroupRecovery) membersOn(node string) (all neighbours.Node) {
 // findNeeds goes by the lost nodes, because no network has spanned them.
 func (c Recovery) findNeeds(lost LostCluster) {
 	for _, n := range lost.Nodes {
-		var members neighbours.Node
-		for _, r := range c.Groups {
-			members = append(members, r.membersOn(n.Name)...)
-		}
+		members := neighbours.Node(lists.FlatMap(c.Groups, func(r *GroupRecovery) []project.Member { return r.membersOn(n.Name) }))
 		for _, found := range members.Needs() {
 			client, server := c.Find(found.Client.Application), c.Find(found.Server.Application)
 			isStore := found.Server.Role == project.DatabaseRole || found.Server.Role == project.StoreRole
-			hasData := slices.ContainsFunc(server.services, func(s project.Service) bool { return len(s.Data) > 0 })
-			client.needs = append(client.needs, need{client: found.Client.Service, group: server.Name, isVital: isStore || hasData && !found.IsPresumed})
+			client.needs = append(client.needs, need{client: found.Client.Service, group: server.Name, isVital: isStore || server.declaresData() && !found.IsPresumed})
 		}
 		c.findHosts(members)
 	}

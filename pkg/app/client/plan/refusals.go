@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/corebox-os/corebox/pkg/base/lists"
 	"github.com/corebox-os/corebox/pkg/model/advice"
 	"github.com/corebox-os/corebox/pkg/model/project"
 )
@@ -22,10 +23,7 @@ type Loss struct {
 
 // advise says how the application goes on, on the node to, if that data has no backup.
 func (l Loss) advise(words advice.Words, to string) string {
-	var options []string
-	for _, name := range l.Services {
-		options = append(options, "--empty-volumes", name)
-	}
+	options := lists.FlatMap(l.Services, func(name string) []string { return []string{"--empty-volumes", name} })
 	if !l.IsOnOneNode {
 		return "wait for that node or, to start without the data, change the constraints and deploy with " + strings.Join(options, " ")
 	}

@@ -31,7 +31,7 @@ type Risk struct {
 // A Kind classifies a Risk. A question names the first kind that it is about, in this order.
 type Kind int
 
-// The kinds. Each needs a case in Risk.Text, and one in Summarize if a habit needs it. Downtime stays the last.
+// The kinds. Each needs a sentence in Risk.Text, and one in Summarize if a habit needs it. Downtime stays the last.
 const (
 	ApplicationRemoved Kind = iota
 	DataReplaced            // by data of an earlier time; Detail is its origin
@@ -214,12 +214,9 @@ func gainsPassword(before State, route project.Route) bool {
 
 // risksOfDefinition finds the ports that open or close, and the variables that lose their values or get earlier values back.
 func risksOfDefinition(f Facts, wanted Service) (all []Risk) {
-	now, exists := f.Now.Find(wanted.Name)
+	now, _ := f.Now.Find(wanted.Name)
 	all = risksOfPorts(now, wanted)
-	var empty []string
-	if exists {
-		empty = emptied(now.Service, wanted.Service)
-	}
+	empty := emptied(now.Service, wanted.Service)
 	for _, name := range empty {
 		all = append(all, Risk{Kind: VariableEmptied, Service: wanted.Name, Object: name})
 	}

@@ -21,8 +21,6 @@ import (
 func (r Risk) Text(words advice.Words, application string) string {
 	service := "service " + r.Service
 	switch r.Kind {
-	case ApplicationRemoved:
-		return r.Object + " is removed; its data stays on its nodes"
 	case DataCopied:
 		const format = "%s runs its jobs and sends mail with the data of %s, so it can reach the real users, and use the keys and addresses in that data"
 		return fmt.Sprintf(format, application, r.Object)
@@ -35,54 +33,22 @@ func (r Risk) Text(words advice.Words, application string) string {
 	case DataConverted:
 		const format = "%s is down until the database of %s has been loaded; %s goes back to the old version, without what is written after the upgrade"
 		return fmt.Sprintf(format, application, service, words.Quote("restore", application, "--undo"))
-	case OldStops, OldPauses, OldClientsLose, RunsTwice, DomainElsewhere, VariablesDiffer:
-		return r.textOfMovingIn(words, application)
-	case ReplicationEnds:
-		return service + " " + r.Detail
-	case WritesMisled:
-		return r.Detail
+	case RunsTwice:
+		return fmt.Sprintf("the site runs both here and on %s until %s, so its jobs run twice, and may send the same mail twice", r.Detail, words.Quote("stop", application))
 	case DataOfTwin:
 		const format = "%s uses %s in the same way as %s does, so it can change the data of %[3]s; give it a server or a database of its own"
 		return fmt.Sprintf(format, application, r.Detail, r.Object)
 	case LoginOutdated:
 		const format = "%s goes back to its earlier %s, but %s does not go back, and may refuse it; --data-only keeps the present definitions"
 		return fmt.Sprintf(format, service, r.Object, r.Detail)
-	case NameAmbiguous:
-		return "a name becomes ambiguous: " + r.Detail
-	case CopyMet:
-		return fmt.Sprintf("%s, as is the copy %s, which can then reach its servers; give the copy a network of its own", r.Detail, r.Object)
-	case ServiceTaken:
-		return service + " is taken away from " + r.Detail
-	case OthersDataReplaced:
-		return "the data of " + service + " is also replaced for " + r.Detail
-	case ServiceRemoved:
-		return service + " is removed"
-	case DomainGoes:
-		return r.Object + " will no longer be served"
-	case PasswordGoes:
-		return r.Object + " will be served to everybody, without a password"
-	case PortTakenBack, PortExposedAgain, MetadataCloses, MetadataOpensAgain, SitePortCloses, SitePortOpensAgain, DatabaseOnHost, PortForCluster:
+	case PortTakenBack, PortExposedAgain, PortForCluster:
 		return r.textOfExposure(words, application)
 	case WayOutCloses:
 		const format = "%s can no longer connect to anything outside %s, so it sends no mail; 'x-corebox: {confined: false}' at the top of the file keeps it open"
 		return fmt.Sprintf(format, r.Object, application)
-	case WayOutOpens:
-		return fmt.Sprintf("%s is no longer confined, so it can send mail and reach other servers with the data that %s has", r.Object, application)
-	case FilesClosed:
-		return fmt.Sprintf("not every user of %s can read %s any more, as under Compose; if the service needs that, run 'chmod a+rX' on them", service, r.Object)
-	case FilesOpened:
-		return fmt.Sprintf("every user of %s can now read %s", service, r.Object)
-	case OldPasswordLapses, OldFilterLapses, OldGuardMayLapse:
-		return r.textOfOldProxy()
 	case PasswordIgnored:
 		const format = "%s ignores the change of %s, because its data has a password already; unless you have changed it there too, %s"
 		return fmt.Sprintf(format, service, r.Object, r.WayToPassword(words, application))
-	case PasswordComes:
-		return r.Object + " will ask every visitor for a password"
-	case SiteInterrupted:
-		return r.Object + " can be down for a while, because the proxy for HTTPS restarts or leaves a node"
-	case SiteStopped:
-		return r.Object + " is down until " + service + " runs again"
 	case ServiceStopped:
 		if application == project.ProxyGroup {
 			return "the proxy for HTTPS stops; " + words.OfAppctl().Quote("https", "", "--node", "NODE") + " starts it on a node"
@@ -90,23 +56,9 @@ func (r Risk) Text(words advice.Words, application string) string {
 		return service + " stops, and stays down" + r.textOfOwnClients()
 	case ScaledToZero:
 		return service + " has no container left" + r.textOfOwnClients()
-	case GroupEmptied:
-		return "group " + r.Object + " loses its last node, so its units stop and its users and files are removed"
-	case SecretsIgnored:
-		return "only a commit reads the cluster's secrets (" + r.Object + "), so their variables get the values of your files and environment, or none"
-	case VariableEmptied:
-		return fmt.Sprintf("the variable %s of %s becomes empty; check the env file", r.Object, service)
-	case Irreversible:
-		return fmt.Sprintf("the change of %s cannot be undone: %s", service, r.Detail)
 	case MayMigrate:
 		const format = "%s gets another image, which may migrate the data of %s, or not understand it; a rollback takes no data back; %s"
 		return strings.TrimSuffix(fmt.Sprintf(format, service, r.Object, r.Detail), "; ")
-	case NoWayBack:
-		return fmt.Sprintf("if the upgrade fails, the data of %s does not go back by itself, because %s", application, r.Detail)
-	case DataGivenUp:
-		return fmt.Sprintf("%s no longer uses %s, which stays on %s", service, r.Object, r.Detail)
-	case DataOlder:
-		return fmt.Sprintf("%s starts on an older copy of %s, which %s has kept from before", service, r.Object, r.Detail)
 	case DataStranded:
 		const format = "%s has the data of %s, %s of %s; %s takes it elsewhere first; " +
 			"after the removal, run 'sudo nodectl leave' there and add it again under the same name; if the node is lost, "
@@ -120,46 +72,72 @@ func (r Risk) Text(words advice.Words, application string) string {
 			restore = words.Quote("restore", application)
 		}
 		return fmt.Sprintf("%s has written no data on its node, but has the %s; if its data is gone, run %s instead", service, r.Detail, restore)
-	case DataSplit:
-		return service + " may be separated from the services that share its data, by --split-data"
-	case DataShared:
-		return service + " may write to data that another container writes, by --share-data"
-	case DataDowngrade:
-		return service + " may start an earlier image on data that a later one has written, by --downgrade"
-	case FilesReplaced:
-		return "the project's files overwrite what " + service + " has written to them, by --replace-files"
-	case DataUnsaved:
-		return strings.TrimSuffix(fmt.Sprintf("%s: no backup has %s, because %s", service, r.Object, r.Detail), ", because ")
 	case BackupSkipped:
 		if r.Service != "" {
 			return fmt.Sprintf("%s starts without a backup of %s first, because %s", application, r.Service, r.Detail)
 		}
 		return application + " starts without a backup first, because " + r.Detail
-	case BackupsEnd:
-		return "the backups of " + service + " end"
-	case BackupsSuspended:
-		return "the backups of " + service + " are suspended until it starts again"
-	case BackupsElsewhere:
-		return "the backups of " + service + " go to another repository, and the earlier snapshots stay behind"
-	case BackupsRekeyed:
-		return "the backups of " + service + " get another password, and fail unless their repository has that key"
-	case BackupsExpire:
-		return service + " keeps fewer snapshots, so its next backup can delete some"
 	case VisitsInClear:
 		return fmt.Sprintf("what visitors send to %s, passwords and cookies too, crosses unencrypted %s", r.Object, r.Detail)
-	case TrafficInClear:
-		return fmt.Sprintf("unless %s uses TLS, its traffic crosses unencrypted %s", service, r.Detail)
 	case PortOpens, PortCloses:
 		return r.textOfPort(service)
-	case VariableGoesBack:
-		return fmt.Sprintf("the %s %s of %s goes back to an earlier value", r.Detail, r.Object, service)
-	case Superseded:
-		return r.Object + " has not ended, and is given up"
+	case Downtime:
+		if r.Detail != "" {
+			return service + " is down for a while, also for " + r.Detail
+		}
+		return service + " is down for a while"
 	}
-	if r.Detail != "" {
-		return service + " is down for a while, also for " + r.Detail
-	}
-	return service + " is down for a while"
+	return map[Kind]string{
+		ApplicationRemoved: r.Object + " is removed; its data stays on its nodes",
+		OldStops:           fmt.Sprintf("the site on %s stops for the last pass, and stays stopped unless the move fails", r.Detail),
+		OldPauses:          fmt.Sprintf("the site on %s is down during the last pass", r.Detail),
+		OldClientsLose:     fmt.Sprintf("while service %s is stopped on %s, it is also down there for %s", r.Service, r.Object, r.Detail),
+		DomainElsewhere:    r.Object + " is down until you have changed its DNS record",
+		VariablesDiffer:    fmt.Sprintf("service %s has other values than on %s for %s; its data may need those of then", r.Service, r.Detail, r.Object),
+		ReplicationEnds:    service + " " + r.Detail,
+		WritesMisled:       r.Detail,
+		NameAmbiguous:      "a name becomes ambiguous: " + r.Detail,
+		CopyMet:            fmt.Sprintf("%s, as is the copy %s, which can then reach its servers; give the copy a network of its own", r.Detail, r.Object),
+		ServiceTaken:       service + " is taken away from " + r.Detail,
+		OthersDataReplaced: "the data of " + service + " is also replaced for " + r.Detail,
+		ServiceRemoved:     service + " is removed",
+		DomainGoes:         r.Object + " will no longer be served",
+		PasswordGoes:       r.Object + " will be served to everybody, without a password",
+		DatabaseOnHost:     fmt.Sprintf("service %s is a database on the host's network, so only the node's firewall keeps other hosts from it; without network_mode it needs none", r.Service),
+		MetadataCloses:     r.Object + " can no longer read the hoster's metadata service; 'x-corebox: {metadata: true}' keeps that",
+		MetadataOpensAgain: r.Object + " can read the hoster's metadata service again, until the next deploy",
+		SitePortCloses:     "the containers of other applications can no longer reach " + r.Object + " through the port of the proxy; x-corebox.private-ports opens one for them",
+		SitePortOpensAgain: "the containers of other applications can reach " + r.Object + " round the proxy again, until the next deploy",
+		WayOutOpens:        fmt.Sprintf("%s is no longer confined, so it can send mail and reach other servers with the data that %s has", r.Object, application),
+		FilesClosed:        fmt.Sprintf("not every user of %s can read %s any more, as under Compose; if the service needs that, run 'chmod a+rX' on them", service, r.Object),
+		FilesOpened:        fmt.Sprintf("every user of %s can now read %s", service, r.Object),
+		OldPasswordLapses:  fmt.Sprintf("%s will be served without the login of %s, which does nothing here; x-corebox.https-auth sets a password", r.Object, r.Detail),
+		OldFilterLapses:    fmt.Sprintf("%s will be served to all addresses, because %s does nothing here; x-corebox.https-auth sets a password instead", r.Object, r.Detail),
+		OldGuardMayLapse:   fmt.Sprintf("%s will be served without %s; check whether that has kept visitors out, as with a password or an address filter", r.Object, r.Detail),
+		PasswordComes:      r.Object + " will ask every visitor for a password",
+		SiteInterrupted:    r.Object + " can be down for a while, because the proxy for HTTPS restarts or leaves a node",
+		SiteStopped:        r.Object + " is down until " + service + " runs again",
+		GroupEmptied:       "group " + r.Object + " loses its last node, so its units stop and its users and files are removed",
+		SecretsIgnored:     "only a commit reads the cluster's secrets (" + r.Object + "), so their variables get the values of your files and environment, or none",
+		VariableEmptied:    fmt.Sprintf("the variable %s of %s becomes empty; check the env file", r.Object, service),
+		Irreversible:       fmt.Sprintf("the change of %s cannot be undone: %s", service, r.Detail),
+		NoWayBack:          fmt.Sprintf("if the upgrade fails, the data of %s does not go back by itself, because %s", application, r.Detail),
+		DataGivenUp:        fmt.Sprintf("%s no longer uses %s, which stays on %s", service, r.Object, r.Detail),
+		DataOlder:          fmt.Sprintf("%s starts on an older copy of %s, which %s has kept from before", service, r.Object, r.Detail),
+		DataSplit:          service + " may be separated from the services that share its data, by --split-data",
+		DataShared:         service + " may write to data that another container writes, by --share-data",
+		DataDowngrade:      service + " may start an earlier image on data that a later one has written, by --downgrade",
+		FilesReplaced:      "the project's files overwrite what " + service + " has written to them, by --replace-files",
+		DataUnsaved:        strings.TrimSuffix(fmt.Sprintf("%s: no backup has %s, because %s", service, r.Object, r.Detail), ", because "),
+		BackupsEnd:         "the backups of " + service + " end",
+		BackupsSuspended:   "the backups of " + service + " are suspended until it starts again",
+		BackupsElsewhere:   "the backups of " + service + " go to another repository, and the earlier snapshots stay behind",
+		BackupsRekeyed:     "the backups of " + service + " get another password, and fail unless their repository has that key",
+		BackupsExpire:      service + " keeps fewer snapshots, so its next backup can delete some",
+		TrafficInClear:     fmt.Sprintf("unless %s uses TLS, its traffic crosses unencrypted %s", service, r.Detail),
+		VariableGoesBack:   fmt.Sprintf("the %s %s of %s goes back to an earlier value", r.Detail, r.Object, service),
+		Superseded:         r.Object + " has not ended, and is given up",
+	}[r.Kind]
 }
 
 func (r Risk) textOfPort(service string) string {
@@ -211,83 +189,58 @@ func Summarize(risks []Risk, application string) string {
 	if len(risks) > shown {
 		list += fmt.Sprintf(" and %d more", len(risks)-shown)
 	}
-	if slices.Contains(exposureKinds(), risks[0].Kind) {
-		return summarizeExposure(risks[0].Kind, list)
+	summaries := map[Kind]string{
+		ApplicationRemoved: "removes the application " + list,
+		DataReplaced:       "replaces the data that " + application + " has now",
+		DataConverted:      "stops " + application + " to upgrade the database of " + list,
+		OldStops:           "stops the site on " + risks[0].Detail,
+		OldPauses:          "stops the site on " + risks[0].Detail,
+		WritesMisled:       "lets the name " + list + " lead to the wrong server",
+		ServiceRemoved:     "removes " + list + " from " + application,
+		DomainGoes:         "stops serving " + list,
+		PasswordGoes:       "removes the password of " + list,
+		OldPasswordLapses:  "serves " + list + " without the protection that its other proxy had",
+		OldFilterLapses:    "serves " + list + " without the protection that its other proxy had",
+		WayOutCloses:       "confines " + list,
+		WayOutOpens:        "ends the confinement of " + list,
+		FilesClosed:        "takes away the right to read " + list,
+		SiteInterrupted:    "can interrupt " + list,
+		ServiceStopped:     "stops " + list,
+		GroupEmptied:       "takes the last node from group " + list,
+		SecretsIgnored:     "ignores the variables in the cluster's secrets (" + list + ")",
+		VariableEmptied:    "empties the variable " + list,
+		PortTakenBack:      "closes these ports to other hosts: " + list,
+		PortExposedAgain:   "opens these ports to all hosts again: " + list,
+		MetadataCloses:     "keeps " + list + " from the hoster's metadata service",
+		MetadataOpensAgain: "lets " + list + " read the hoster's metadata service again",
+		SitePortCloses:     "keeps other applications from the port of " + list,
+		SitePortOpensAgain: "lets other applications reach " + list + " round the proxy again",
 	}
-	switch risks[0].Kind {
-	case ApplicationRemoved:
-		return "removes the application " + list
-	case DataReplaced:
-		return "replaces the data that " + application + " has now"
-	case DataConverted:
-		return "stops " + application + " to upgrade the database of " + list
-	case OldStops, OldPauses:
-		return "stops the site on " + risks[0].Detail
-	case WritesMisled:
-		return "lets the name " + list + " lead to the wrong server"
-	case ServiceRemoved:
-		return "removes " + list + " from " + application
-	case DomainGoes:
-		return "stops serving " + list
-	case PasswordGoes:
-		return "removes the password of " + list
-	case OldPasswordLapses, OldFilterLapses:
-		return "serves " + list + " without the protection that its other proxy had"
-	case WayOutCloses:
-		return "confines " + list
-	case WayOutOpens:
-		return "ends the confinement of " + list
-	case FilesClosed:
-		return "takes away the right to read " + list
-	case SiteInterrupted:
-		return "can interrupt " + list
-	case ServiceStopped:
-		return "stops " + list
-	case GroupEmptied:
-		return "takes the last node from group " + list
-	case SecretsIgnored:
-		return "ignores the variables in the cluster's secrets (" + list + ")"
-	case VariableEmptied:
-		return "empties the variable " + list
-	}
-	return "cannot be undone"
+	return cmp.Or(summaries[risks[0].Kind], "cannot be undone")
 }
 
 // Text completes the sentence "APPLICATION: ...". It is empty for a plain rollout, which the nodes' own steps describe.
 func (s Step) Text() string {
 	services, nodes := english.WordSeries(s.Services, "and"), strings.Join(s.Nodes, ", ")
-	switch s.Action {
-	case SaveFirst:
-		if s.Took > 0 {
-			return fmt.Sprintf("backs up %s first, which took %v last time", services, max(time.Second, s.Took.Round(time.Second)))
-		}
-		return "backs up " + services + " first"
-	case Save:
-		return "backs up " + services
-	case RollOut:
-		if s.IsTransaction {
-			return "is closed until the new version works; if that fails, the old version comes back with its data on the node; writes to outside servers stay"
-		}
-	case StartProxy:
-		return "starts the proxy for HTTPS on " + nodes
-	case RemoveFormer:
-		return "takes over the data, after the services have stopped under their former name"
-	case MoveIn:
-		return "copies that data to " + nodes + " while the site runs, stops the site for the last pass, and starts it there"
-	case CopyData:
-		return "copies the data of " + services + " to " + nodes + ", and keeps the old copy"
-	case StageData:
-		return "puts the data of " + services + " in place on " + nodes
-	case ConvertData:
-		return "stops all services, dumps the database of " + services + " on " + nodes + ", loads that into the new version, and keeps the old data"
-	case StopProxy:
-		return "stops the proxy for HTTPS, which no other application needs"
-	case RestartOn:
-		return "restarts " + services + " on " + nodes
-	case RunOnce:
-		return "runs the job " + services
+	switch {
+	case s.Action == SaveFirst && s.Took > 0:
+		return fmt.Sprintf("backs up %s first, which took %v last time", services, max(time.Second, s.Took.Round(time.Second)))
+	case s.Action == RollOut && s.IsTransaction:
+		return "is closed until the new version works; if that fails, the old version comes back with its data on the node; writes to outside servers stay"
 	}
-	return ""
+	return map[Action]string{
+		SaveFirst:    "backs up " + services + " first",
+		Save:         "backs up " + services,
+		StartProxy:   "starts the proxy for HTTPS on " + nodes,
+		RemoveFormer: "takes over the data, after the services have stopped under their former name",
+		MoveIn:       "copies that data to " + nodes + " while the site runs, stops the site for the last pass, and starts it there",
+		CopyData:     "copies the data of " + services + " to " + nodes + ", and keeps the old copy",
+		StageData:    "puts the data of " + services + " in place on " + nodes,
+		ConvertData:  "stops all services, dumps the database of " + services + " on " + nodes + ", loads that into the new version, and keeps the old data",
+		StopProxy:    "stops the proxy for HTTPS, which no other application needs",
+		RestartOn:    "restarts " + services + " on " + nodes,
+		RunOnce:      "runs the job " + services,
+	}[s.Action]
 }
 
 // Sentences returns some of the nodes' lines. What several nodes have said comes once, after all their names.

@@ -59,12 +59,7 @@ func willCloseForClient(f Facts, i Intent) bool {
 
 // couldBeTransaction reports whether nothing is in the way of one, if the backup before it may stop the site.
 func couldBeTransaction(f Facts, i Intent) bool {
-	var all Step
-	for _, s := range f.Now.Services {
-		if s.Tasks().Backup != nil {
-			all.Services = append(all.Services, s.Name)
-		}
-	}
+	all := Step{Services: f.Now.NamesWhere(func(s Service) bool { return s.Tasks().Backup != nil })}
 	isSavedFirst := len(all.Services) > 0 && !i.NoBackup && !f.Wanted.declinesBackupFirst()
 	return f.IsRevision && len(f.Arrivals) == 0 && isSavedFirst && obstacleToTransaction(f, i, all) == ""
 }

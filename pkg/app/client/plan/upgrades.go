@@ -149,17 +149,12 @@ func obstacleToBackup(f Facts, i Intent, now Service, spared []string) (why stri
 }
 
 // stoppedByBackup names the services that the backup of one is expected to stop.
-func (f Facts) stoppedByBackup(saved Service) (names []string) {
+func (f Facts) stoppedByBackup(saved Service) []string {
 	backup := saved.Tasks().Backup
 	if isExpected := backup.IsAtRest() || backup.IsInherited && f.LastBackups[saved.Name].HasStopped; !isExpected {
 		return nil
 	}
-	for _, s := range f.Now.Services {
-		if s.Name == saved.Name || overlaps(s.WrittenData(), saved.SavedData()) {
-			names = append(names, s.Name)
-		}
-	}
-	return names
+	return f.Now.NamesWhere(func(s Service) bool { return s.Name == saved.Name || overlaps(s.WrittenData(), saved.SavedData()) })
 }
 
 func (s State) declinesBackupFirst() bool {

@@ -15,6 +15,7 @@ import (
 	"github.com/corebox-os/corebox/pkg/app/backup/transfer"
 	"github.com/corebox-os/corebox/pkg/app/client/facts"
 	"github.com/corebox-os/corebox/pkg/app/client/plan"
+	"github.com/corebox-os/corebox/pkg/base/lists"
 	"github.com/corebox-os/corebox/pkg/control/rollout"
 	"github.com/corebox-os/corebox/pkg/model/project"
 )
@@ -29,13 +30,9 @@ func (r Runner) Save(ctx context.Context, group string, names []string, b transf
 }
 
 // savedWithoutStop names the services for whose backup the plan has found no stop in the settings.
-func (j job) savedWithoutStop() (names []string) {
-	for _, s := range j.Project.Only(j.Saves) {
-		if !s.Tasks().Backup.IsAtRest() {
-			names = append(names, s.Name)
-		}
-	}
-	return names
+func (j job) savedWithoutStop() []string {
+	keepsUp := func(s project.Service) bool { return !s.Tasks().Backup.IsAtRest() }
+	return project.NamesOf(lists.Filter(j.Project.Only(j.Saves), keepsUp))
 }
 
 // A backup is the result of one run. Its maps are by service.
@@ -158,12 +155,8 @@ func (r Runner) CheckBackups(ctx context.Context, group string, revision rollout
 }
 
 func (r Runner) probe(ctx context.Context, group string, revision rollout.Revision, requestFor func(names []string) transfer.Request) {
-	var declared []string // the cluster's destination was tried when it was set
-	for _, s := range r.groups().ServicesAt(ctx, group, revision) {
-		if s.DeclaredTasks.Backup != nil {
-			declared = append(declared, s.Name)
-		}
-	}
+	isDeclared := func(s project.Service) bool { return s.DeclaredTasks.Backup != nil } // the cluster's destination was tried when it was set
+	declared := project.NamesOf(lists.Filter(r.groups().ServicesAt(ctx, group, revision), isDeclared))
 	for node, own := range r.byDataNode(revision, declared) {
 		if _, isUp := r.groups().Live[node]; !isUp {
 			continue

@@ -50,14 +50,11 @@ func (j job) convert(ctx context.Context, service string) error {
 }
 
 // upgradedBeside names the other services that get a new image on their data. A revert does not take that back once it has written.
-func (j job) upgradedBeside(database string) (names []string) {
-	for _, s := range j.Wanted.Services {
+func (j job) upgradedBeside(database string) []string {
+	return j.Wanted.NamesWhere(func(s plan.Service) bool {
 		now, exists := j.Now.Find(s.Name)
-		if exists && s.Name != database && !s.Once && len(s.WrittenData()) > 0 && now.ImageDigest() != s.ImageDigest() {
-			names = append(names, s.Name)
-		}
-	}
-	return names
+		return exists && s.Name != database && !s.Once && len(s.WrittenData()) > 0 && now.ImageDigest() != s.ImageDigest()
+	})
 }
 
 // rehearse needs a claim, with which the node can get an image that was built.
@@ -101,12 +98,7 @@ func (j job) stopAll(ctx context.Context) (stop catalog.Draft, err error) {
 
 // startAgain leaves the services stopped that were so before.
 func (j job) startAgain(ctx context.Context) error {
-	var names []string
-	for _, s := range j.Now.Services {
-		if !s.IsStopped() && !s.Once {
-			names = append(names, s.Name)
-		}
-	}
+	names := j.Now.NamesWhere(func(s plan.Service) bool { return !s.IsStopped() && !s.Once })
 	if len(names) == 0 {
 		return nil
 	}

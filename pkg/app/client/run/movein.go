@@ -10,6 +10,7 @@ import (
 
 	"github.com/corebox-os/corebox/pkg/app/backup/transfer"
 	"github.com/corebox-os/corebox/pkg/app/client/facts"
+	"github.com/corebox-os/corebox/pkg/app/client/plan"
 	"github.com/corebox-os/corebox/pkg/app/oldsite"
 	"github.com/corebox-os/corebox/pkg/base/clock"
 	"github.com/corebox-os/corebox/pkg/base/lists"
@@ -85,12 +86,8 @@ func (j job) copyFromOld(ctx context.Context, client *transfer.Client, sessions 
 		return err
 	}
 	sessions[old.Node] = m.target
-	var arriving []string // also the services without data, whose images are then there before the site stops
-	for _, s := range j.Wanted.Services {
-		if len(s.Nodes) == 1 && s.Nodes[0] == old.Node {
-			arriving = append(arriving, s.Name)
-		}
-	}
+	// These are also the services without data, whose images are then there before the site stops.
+	arriving := j.Wanted.NamesWhere(func(s plan.Service) bool { return len(s.Nodes) == 1 && s.Nodes[0] == old.Node })
 	if _, err := m.target.Call(transfer.Request{Verb: transfer.Prepare, Services: j.Project.Only(arriving), Mounts: slices.Concat(m.mounts, old.Emptied)}); err != nil {
 		return err
 	}

@@ -12,6 +12,8 @@ import (
 
 	"github.com/corebox-os/corebox/pkg/app/client/catalog"
 	"github.com/corebox-os/corebox/pkg/app/client/plan"
+	"github.com/corebox-os/corebox/pkg/base/lists"
+	"github.com/corebox-os/corebox/pkg/model/project"
 )
 
 // This file starts and stops the proxy for HTTPS, which runs only while some application has a domain.
@@ -39,13 +41,8 @@ func (j job) correctProxyNodes(planned []string) {
 	if len(d.Routes) == 0 || slices.Equal(j.groups().ProxyNodes(d), planned) {
 		return
 	}
-	var hosts, places []string
-	for _, route := range d.Routes {
-		hosts = append(hosts, route.Host)
-	}
-	for _, node := range j.groups().ProxyNodes(d) {
-		places = append(places, fmt.Sprintf("%s (%s)", node, j.groups().Nodes[node].Address))
-	}
+	hosts := lists.Map(d.Routes, func(route project.Route) string { return route.Host })
+	places := lists.Map(j.groups().ProxyNodes(d), func(node string) string { return fmt.Sprintf("%s (%s)", node, j.groups().Nodes[node].Address) })
 	for _, host := range slices.Compact(slices.Sorted(slices.Values(hosts))) {
 		const format = "%s has to lead to the ports 80 and 443 of %s, not of %s, because another deploy has started the proxy first"
 		j.warnf(format, host, strings.Join(places, ", "), strings.Join(planned, ", "))

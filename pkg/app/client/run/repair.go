@@ -147,9 +147,7 @@ func (j job) restart(ctx context.Context, service string, names []string) error 
 	if hasLater {
 		restart.Settle, earlier = new(time.Duration(0)), nil
 	}
-	for _, other := range earlier {
-		restart.Earlier = append(restart.Earlier, j.name+"/"+other)
-	}
+	restart.Earlier = lists.Map(earlier, func(other string) string { return j.name + "/" + other })
 	return restart.Run(ctx, j.Status.Nodes, nodes)
 }
 

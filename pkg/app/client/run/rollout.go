@@ -19,6 +19,7 @@ import (
 	"github.com/corebox-os/corebox/pkg/app/client/plan"
 	"github.com/corebox-os/corebox/pkg/app/store/records"
 	"github.com/corebox-os/corebox/pkg/base/clock"
+	"github.com/corebox-os/corebox/pkg/base/lists"
 	"github.com/corebox-os/corebox/pkg/cluster/mirror"
 	"github.com/corebox-os/corebox/pkg/cluster/registry"
 	"github.com/corebox-os/corebox/pkg/control/rollout"
@@ -192,12 +193,7 @@ func (j job) showProgress(ctx context.Context) (stop func()) {
 // statusOf asks a quorum. A group that does not exist has the zero value.
 func statusOf(ctx context.Context, store clientv3.KV, name string) (rollout.Status, error) {
 	all, err := records.ListCurrent(ctx, store)
-	for _, s := range all {
-		if s.Name == name {
-			return s, err
-		}
-	}
-	return rollout.Status{}, err
+	return lists.First(all, func(s rollout.Status) bool { return s.Name == name }), err
 }
 
 // MarkApplied records the commit of the groups that an apply leaves as they are.

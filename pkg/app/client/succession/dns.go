@@ -6,6 +6,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/corebox-os/corebox/pkg/base/lists"
 	"github.com/corebox-os/corebox/pkg/model/project"
 )
 
@@ -28,14 +29,11 @@ type Look struct {
 }
 
 // LastingProxies names the nodes that run the proxy, and that no step takes it from. An earlier command may have had another new node.
-func (p Plan) LastingProxies(f Facts) (nodes []string) {
+func (p Plan) LastingProxies(f Facts) []string {
 	if p.Has(MoveProxy) {
 		return nil
 	}
-	for _, s := range f.Group(project.ProxyGroup).Services {
-		nodes = append(nodes, s.Nodes...)
-	}
-	return nodes
+	return lists.FlatMap(f.Group(project.ProxyGroup).Services, func(s Service) []string { return s.Nodes })
 }
 
 // Judge takes the addresses of the old node, and of the nodes that are going to run the proxy.

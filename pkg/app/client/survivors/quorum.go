@@ -12,6 +12,7 @@ import (
 	"google.golang.org/grpc"
 
 	"github.com/corebox-os/corebox/pkg/app/client/overview"
+	"github.com/corebox-os/corebox/pkg/base/lists"
 	"github.com/corebox-os/corebox/pkg/base/openssh"
 	"github.com/corebox-os/corebox/pkg/cluster/local"
 	"github.com/corebox-os/corebox/pkg/cluster/registry"
@@ -29,12 +30,10 @@ type Replica struct {
 // Replicas returns the surviving replicas of a store without a quorum. It refuses unless the loss explains that, and all of
 // them have a login: one that is left out may have newer data, or go on as a second cluster.
 func Replicas(nodes []overview.Node, lost registry.Node, logins Logins) (all []Replica, err error) {
-	voters, surviving := 0, 0
+	voters := lists.Count(nodes, func(n overview.Node) bool { return n.Store == overview.Voter })
+	surviving := 0
 	var unreached []string
 	for _, n := range nodes {
-		if n.Store == overview.Voter {
-			voters++
-		}
 		if n.ID == lost.ID || !n.Replica {
 			continue
 		}

@@ -40,7 +40,7 @@ func Translate(routes []Route) (s Settings) {
 	}
 	if len(redirects) > 0 { // https-redirect leads to the first name
 		isTarget := func(r Route) bool { return r.Host == redirects[0].Redirect }
-		served = slices.Concat(filter(served, isTarget), filter(served, func(r Route) bool { return !isTarget(r) }))
+		served = slices.Concat(lists.Filter(served, isTarget), lists.Filter(served, func(r Route) bool { return !isTarget(r) }))
 	}
 	for _, r := range served {
 		s.serve(r, routes)
@@ -94,7 +94,7 @@ func (s *Settings) serve(r Route, all []Route) {
 // tidy corrects what the routes have said one by one.
 func (s *Settings) tidy(served, redirects []Route) {
 	for _, r := range redirects { // its setting has had no effect on the other names
-		s.Omitted = filter(s.Omitted, func(name string) bool { return name != r.redirectedBy })
+		s.Omitted = lists.Filter(s.Omitted, func(name string) bool { return name != r.redirectedBy })
 	}
 	for _, r := range served {
 		isStripped := slices.ContainsFunc(served, func(other Route) bool { return other.Host == r.Host && other.Path == r.Path && other.Strips })
@@ -139,7 +139,7 @@ func GuardsOf(r Route, all []Route) []Guard {
 	if !slices.ContainsFunc(all, takesRest) {
 		return r.Guards
 	}
-	return filter(r.Guards, func(g Guard) bool { return !isCondition(g) })
+	return lists.Filter(r.Guards, func(g Guard) bool { return !isCondition(g) })
 }
 
 func quoted(values []string) string {
@@ -148,8 +148,4 @@ func quoted(values []string) string {
 		return "[" + text + "]"
 	}
 	return text
-}
-
-func filter[T any](all []T, keeps func(T) bool) []T {
-	return slices.DeleteFunc(slices.Clone(all), func(value T) bool { return !keeps(value) })
 }

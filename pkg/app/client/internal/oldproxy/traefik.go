@@ -8,6 +8,8 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+
+	"github.com/corebox-os/corebox/pkg/base/lists"
 )
 
 // This file reads the labels of Traefik 2 and 3: https://doc.traefik.io/traefik/reference/routing-configuration/other-providers/docker/
@@ -43,7 +45,7 @@ func traefikRoutes(c Container, host []Container) (all []Route) {
 	}
 	hasDefaultRouter := len(routers) == 0 && len(labels.below("tcp")) == 0 && len(labels.below("udp")) == 0 && OfImage(c.Image) != Traefik
 	if hasDefaultRouter { // its rule is a setting of Traefik, so only its guards are known
-		return filter(routesOfRouter("", nil, c, host, middlewares), func(r Route) bool { return len(r.Guards) > 0 })
+		return lists.Filter(routesOfRouter("", nil, c, host, middlewares), func(r Route) bool { return len(r.Guards) > 0 })
 	}
 	return append(all, tcpRoutes(labels.below("tcp.routers"))...)
 }
@@ -109,7 +111,7 @@ func tcpRoutes(routers tree) (all []Route) {
 		}
 		rule := parseRule(strings.ReplaceAll(router["rule"], "HostSNI(", "Host("))
 		isGuarded := func(r Route) bool { return r.Host != "" && len(r.Guards) > 0 }
-		all = append(all, filter(routesOf(rule, base, "rule of the router "+name), isGuarded)...)
+		all = append(all, lists.Filter(routesOf(rule, base, "rule of the router "+name), isGuarded)...)
 	}
 	return all
 }
