@@ -91,8 +91,7 @@ func (t *tool) options() ([]string, error) {
 	switch t.format {
 	case archive.Gzip:
 		o.Flag(&t.list, 'l', "list", "print sizes and names")
-		var always bool
-		o.Flag(&always, 'n', "no-name", "do not store the name and timestamp (always the case)")
+		o.Flag(new(bool), 'n', "no-name", "do not store the name and timestamp (always the case)")
 		o.Func(func(string) error { digits = "1"; return nil }, 0, "fast", "", "the same as -1")
 		o.Func(func(string) error { digits = "9"; return nil }, 0, "best", "", "the same as -9")
 	case archive.Xz:

@@ -2,6 +2,7 @@ package tar
 
 import (
 	"archive/tar"
+	"cmp"
 	"fmt"
 	"strconv"
 	"strings"
@@ -82,10 +83,7 @@ func (t *tool) print(h *tar.Header, details int) {
 		tar.TypeDir: unix.S_IFDIR, tar.TypeSymlink: unix.S_IFLNK, tar.TypeChar: unix.S_IFCHR,
 		tar.TypeBlock: unix.S_IFBLK, tar.TypeFifo: unix.S_IFIFO,
 	}
-	kind, ok := kinds[h.Typeflag]
-	if !ok {
-		kind = unix.S_IFREG
-	}
+	kind := cmp.Or(kinds[h.Typeflag], unix.S_IFREG)
 	mode := filemode.String(uint32(h.Mode) | kind)
 	size, link := strconv.FormatInt(h.Size, 10), ""
 	switch h.Typeflag {

@@ -14,7 +14,6 @@ import (
 	"github.com/corebox-os/corebox/pkg/base/archive"
 	"github.com/corebox-os/corebox/pkg/base/cli"
 	"github.com/corebox-os/corebox/pkg/base/date"
-	"github.com/corebox-os/corebox/pkg/base/filemode"
 	"github.com/corebox-os/corebox/pkg/base/owner"
 	"github.com/corebox-os/corebox/pkg/tools/sed"
 )
@@ -187,5 +186,3 @@ func setOwner(text string, name *string, number *int, look func(string) (uint32,
 	*name, *number = before, id
 	return nil
 }
-
-func umask() uint32 { return filemode.Umask() }

@@ -13,6 +13,7 @@ import (
 
 	"github.com/corebox-os/corebox/pkg/base/archive"
 	"github.com/corebox-os/corebox/pkg/base/cli"
+	"github.com/corebox-os/corebox/pkg/base/filemode"
 	"github.com/corebox-os/corebox/pkg/base/lists"
 	"github.com/corebox-os/corebox/pkg/base/owner"
 )
@@ -116,7 +117,7 @@ func (t *tool) unpack() error {
 	defer plain.Close()
 
 	into := &archive.Extractor{
-		Owner: t.sameOwner, Numeric: t.numeric, Modes: t.sameModes, Umask: umask(),
+		Owner: t.sameOwner, Numeric: t.numeric, Modes: t.sameModes, Umask: filemode.Umask(),
 		NoTimes: t.touch, Xattrs: t.xattrs || t.acls, KeepOld: t.keepOld || t.skipOld, Overwrite: t.overwrite,
 	}
 	if t.extract && !t.toStdout && (t.absolute || t.keepDirLinks) {

@@ -54,12 +54,8 @@ func Main(c *cli.Call) error {
 		return cli.Cannot("open", files[0], err)
 	}
 	err = unix.Fallocate(int(file.Fd()), mode, int64(offset), int64(length))
-	return errors.Join(cannot(files[0], err), file.Close())
-}
-
-func cannot(file string, err error) error {
-	if err == nil {
-		return nil
+	if err != nil {
+		err = cli.Cannot("allocate space for", files[0], err)
 	}
-	return cli.Cannot("allocate space for", file, err)
+	return errors.Join(err, file.Close())
 }

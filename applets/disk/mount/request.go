@@ -36,15 +36,11 @@ func (p *options) joined(fromTable string) string {
 // request turns the operands into what to mount. A single one is looked up in fstab, and
 // for a remount also among what is mounted.
 func (p *options) request(operands []string) (mount.Request, error) {
-	source := ""
 	switch {
 	case p.label != "":
-		source = "LABEL=" + p.label
+		operands = append([]string{"LABEL=" + p.label}, operands...)
 	case p.uuid != "":
-		source = "UUID=" + p.uuid
-	}
-	if source != "" {
-		operands = append([]string{source}, operands...)
+		operands = append([]string{"UUID=" + p.uuid}, operands...)
 	}
 	given := mount.ParseOptions(p.joined(""))
 	if len(operands) == 2 {

@@ -129,19 +129,12 @@ func newer(a, b unix.Timespec) bool { return a.Sec > b.Sec || a.Sec == b.Sec && 
 
 func keep(k *filecopy.Keep, list string) error {
 	list = cmp.Or(list, "mode,ownership,timestamps")
+	parts := map[string]*bool{"mode": &k.Mode, "ownership": &k.Owner, "timestamps": &k.Times, "links": &k.HardLinks, "xattr": &k.Attributes}
 	for name := range strings.SplitSeq(list, ",") {
-		switch name {
-		case "mode":
-			k.Mode = true
-		case "ownership":
-			k.Owner = true
-		case "timestamps":
-			k.Times = true
-		case "links":
-			k.HardLinks = true
-		case "xattr":
-			k.Attributes = true
-		case "all":
+		switch {
+		case parts[name] != nil:
+			*parts[name] = true
+		case name == "all":
 			*k = filecopy.All
 		default:
 			return fmt.Errorf("expected mode, ownership, timestamps, links, xattr or all")

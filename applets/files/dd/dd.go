@@ -2,9 +2,11 @@
 package dd
 
 import (
+	"cmp"
 	"fmt"
 	"io"
 	"os"
+	"time"
 
 	"github.com/corebox-os/corebox/pkg/base/cli"
 )
@@ -25,13 +27,11 @@ func Main(c *cli.Call) error {
 		return err
 	}
 	t := &transfer{options: o, call: c, in: in, out: out, progress: o.status == "progress"}
-	t.began()
+	t.start, t.shown = time.Now(), time.Now()
 
 	stop := t.reportOnSignals()
 	err = t.run()
-	if closing := t.finish(); err == nil {
-		err = closing
-	}
+	err = cmp.Or(err, t.finish())
 	stop()
 	t.report(c.Err, "\n")
 	return err

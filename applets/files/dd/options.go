@@ -114,25 +114,20 @@ func known(words []string, names ...string) error {
 }
 
 func (o *options) openFlags(value string, others *[]string) (int, error) {
+	bits := map[string]int{
+		"direct": unix.O_DIRECT, "dsync": unix.O_DSYNC, "sync": unix.O_SYNC,
+		"nonblock": unix.O_NONBLOCK, "noatime": unix.O_NOATIME, "append": unix.O_APPEND,
+	}
 	flags := 0
 	for name := range strings.SplitSeq(value, ",") {
 		switch name {
-		case "direct":
-			flags |= unix.O_DIRECT
-		case "dsync":
-			flags |= unix.O_DSYNC
-		case "sync":
-			flags |= unix.O_SYNC
-		case "nonblock":
-			flags |= unix.O_NONBLOCK
-		case "noatime":
-			flags |= unix.O_NOATIME
-		case "append":
-			flags |= unix.O_APPEND
 		case "fullblock", "count_bytes", "skip_bytes", "seek_bytes":
 			*others = append(*others, name)
 		default:
-			return 0, fmt.Errorf("unknown flag %q", name)
+			if bits[name] == 0 {
+				return 0, fmt.Errorf("unknown flag %q", name)
+			}
+			flags |= bits[name]
 		}
 	}
 	return flags, nil

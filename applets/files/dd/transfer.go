@@ -42,8 +42,6 @@ type transfer struct {
 	progress      bool
 }
 
-func (t *transfer) began() { t.start, t.shown = time.Now(), time.Now() }
-
 func (t *transfer) run() error {
 	// Direct input and output need memory that begins at a page.
 	buffer, err := unix.Mmap(-1, 0, int(t.inputBlock), unix.PROT_READ|unix.PROT_WRITE, unix.MAP_PRIVATE|unix.MAP_ANON)

@@ -77,6 +77,7 @@ func blocksOf(text string) string {
 
 func (t table) print(w io.StringWriter, systems []system) {
 	all := columns()
+	headings := map[string]string{"size": t.size, "avail": t.available, "pcent": t.percent}
 	var lines [][]string
 	widths := make([]int, len(t.columns))
 	for row := -1; row < len(systems); row++ {
@@ -85,7 +86,7 @@ func (t table) print(w io.StringWriter, systems []system) {
 			if row >= 0 {
 				line[i] = all[name].value(t, systems[row])
 			} else {
-				line[i] = t.heading(name, all[name].heading)
+				line[i] = cmp.Or(headings[name], all[name].heading)
 			}
 			widths[i] = max(widths[i], len(line[i]), all[name].width)
 		}
@@ -107,16 +108,4 @@ func (t table) print(w io.StringWriter, systems []system) {
 		}
 		w.WriteString("\n")
 	}
-}
-
-func (t table) heading(name, usual string) string {
-	switch name {
-	case "size":
-		return t.size
-	case "avail":
-		return t.available
-	case "pcent":
-		return t.percent
-	}
-	return usual
 }

@@ -83,10 +83,8 @@ func (m maker) make(dir string) error {
 
 func (m maker) one(dir string, mode uint32) (made bool, err error) {
 	err = syscall.Mkdir(dir, mode)
-	if errors.Is(err, syscall.EEXIST) && m.parents {
-		if info, err := os.Stat(dir); err == nil && info.IsDir() {
-			return false, nil
-		}
+	if errors.Is(err, syscall.EEXIST) && m.parents && cli.IsDirectory(dir) {
+		return false, nil
 	}
 	if err != nil {
 		return false, cli.Cannot("create directory", dir, err)

@@ -2,6 +2,7 @@
 package mktemp
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"io/fs"
@@ -20,9 +21,7 @@ func Main(c *cli.Call) error {
 	dir, dirGiven := os.TempDir(), false
 	setDir := func(name string) error {
 		dirGiven = true
-		if name != "" {
-			dir = name
-		}
+		dir = cmp.Or(name, dir)
 		return nil
 	}
 	o := c.Options("[TEMPLATE]", "dir=$(mktemp -d)\nmktemp -p /var/tmp backup.XXXXXX")

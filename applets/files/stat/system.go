@@ -1,6 +1,7 @@
 package stat
 
 import (
+	"cmp"
 	"fmt"
 
 	"golang.org/x/sys/unix"
@@ -58,39 +59,23 @@ func (s *system) value(directive string) any {
 }
 
 func typeName(magic int64) string {
-	switch magic {
-	case unix.BTRFS_SUPER_MAGIC:
-		return "btrfs"
-	case unix.CGROUP2_SUPER_MAGIC:
-		return "cgroup2fs"
-	case unix.DEVPTS_SUPER_MAGIC:
-		return "devpts"
-	case unix.EFIVARFS_MAGIC:
-		return "efivarfs"
-	case unix.EROFS_SUPER_MAGIC_V1:
-		return "erofs"
-	case unix.EXT4_SUPER_MAGIC:
-		return "ext2/ext3" // they share the number
-	case unix.FUSE_SUPER_MAGIC:
-		return "fuseblk"
-	case unix.MSDOS_SUPER_MAGIC:
-		return "msdos"
-	case unix.NFS_SUPER_MAGIC:
-		return "nfs"
-	case unix.OVERLAYFS_SUPER_MAGIC:
-		return "overlayfs"
-	case unix.PROC_SUPER_MAGIC:
-		return "proc"
-	case unix.RAMFS_MAGIC:
-		return "ramfs"
-	case unix.SQUASHFS_MAGIC:
-		return "squashfs"
-	case unix.SYSFS_MAGIC:
-		return "sysfs"
-	case unix.TMPFS_MAGIC:
-		return "tmpfs"
-	case unix.XFS_SUPER_MAGIC:
-		return "xfs"
+	names := map[int64]string{
+		unix.BTRFS_SUPER_MAGIC:     "btrfs",
+		unix.CGROUP2_SUPER_MAGIC:   "cgroup2fs",
+		unix.DEVPTS_SUPER_MAGIC:    "devpts",
+		unix.EFIVARFS_MAGIC:        "efivarfs",
+		unix.EROFS_SUPER_MAGIC_V1:  "erofs",
+		unix.EXT4_SUPER_MAGIC:      "ext2/ext3", // they share the number
+		unix.FUSE_SUPER_MAGIC:      "fuseblk",
+		unix.MSDOS_SUPER_MAGIC:     "msdos",
+		unix.NFS_SUPER_MAGIC:       "nfs",
+		unix.OVERLAYFS_SUPER_MAGIC: "overlayfs",
+		unix.PROC_SUPER_MAGIC:      "proc",
+		unix.RAMFS_MAGIC:           "ramfs",
+		unix.SQUASHFS_MAGIC:        "squashfs",
+		unix.SYSFS_MAGIC:           "sysfs",
+		unix.TMPFS_MAGIC:           "tmpfs",
+		unix.XFS_SUPER_MAGIC:       "xfs",
 	}
-	return fmt.Sprintf("UNKNOWN (0x%x)", magic)
+	return cmp.Or(names[magic], fmt.Sprintf("UNKNOWN (0x%x)", magic))
 }

@@ -1,6 +1,7 @@
 package xargs
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"io/fs"
@@ -34,9 +35,6 @@ type runner struct {
 
 // start runs a command as soon as there is room. An error means that no more shall run.
 func (r *runner) start(argv []string) error {
-	if r.ended == nil {
-		r.ended = make(chan error)
-	}
 	for r.parallel > 0 && r.running >= r.parallel {
 		if err := r.collect(); err != nil {
 			return err
@@ -63,9 +61,7 @@ func (r *runner) start(argv []string) error {
 		if errors.Is(err, exec.ErrNotFound) || errors.Is(err, fs.ErrNotExist) {
 			code = cli.ExitNotFound
 		}
-		if inner := errors.Unwrap(err); inner != nil {
-			err = inner
-		}
+		err = cmp.Or(errors.Unwrap(err), err)
 		return cli.ExitWith(code, cli.Cannot("run", argv[0], err))
 	}
 	r.running++
@@ -119,9 +115,7 @@ func (r *runner) collect() error {
 // wait lets every command end. err is why no more were started, if there is a reason.
 func (r *runner) wait(err error) error {
 	for r.running > 0 {
-		if failed := r.collect(); err == nil {
-			err = failed
-		}
+		err = cmp.Or(err, r.collect())
 	}
 	if err == nil && r.code != 0 {
 		return cli.Exit(r.code)

@@ -21,7 +21,7 @@ func Main(c *cli.Call) error {
 	var zero, noEmpty, exact bool
 	var delimiter, replace, file, end string
 	var maxArgs, maxLines int
-	r := runner{call: c, parallel: 1, hasOwnEcho: sync.OnceValue(isOwnEcho)}
+	r := runner{call: c, parallel: 1, ended: make(chan error), hasOwnEcho: sync.OnceValue(isOwnEcho)}
 	files := &batch.Batch{Run: r.start}
 	o := c.Options("[COMMAND [ARGUMENT...]]", "find . -name '*.log' -print0 | xargs -0 gzip\nls | xargs -I {} mv {} {}.old\nseq 100 | xargs -P 4 -n 1 work")
 	o.StopAtOperand()
@@ -145,8 +145,7 @@ func atLeastOne(count *int) func(string) error {
 		if err != nil {
 			return errors.New("expected a number")
 		}
-		n = cmp.Or(n, -1)
-		*count = n
+		*count = cmp.Or(n, -1)
 		return nil
 	}
 }

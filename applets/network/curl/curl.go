@@ -3,6 +3,7 @@
 package curl
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -96,10 +97,7 @@ func (t *tool) fetch(url string, index int) error {
 			wait = min(2*wait, 10*time.Minute)
 			continue
 		}
-		if werr := x.writeOut(err); werr != nil && err == nil {
-			err = werr
-		}
-		return err
+		return cmp.Or(err, x.writeOut(err))
 	}
 }
 

@@ -1,6 +1,7 @@
 package curl
 
 import (
+	"cmp"
 	"context"
 	"crypto/tls"
 	"crypto/x509"
@@ -33,11 +34,8 @@ func (x *exchange) late(err error) error {
 		if x.tool.unixSocket != "" {
 			return failf(7, "Failed to connect to %s: %s", x.tool.unixSocket, plain(dial.Err))
 		}
-		host, port := x.url.Hostname(), x.url.Port()
-		if port == "" {
-			port = map[string]string{"http": "80", "https": "443"}[x.url.Scheme]
-		}
-		return failf(7, "Failed to connect to %s port %s after %d ms: Couldn't connect to server", host, port, passed)
+		port := cmp.Or(x.url.Port(), map[string]string{"http": "80", "https": "443"}[x.url.Scheme])
+		return failf(7, "Failed to connect to %s port %s after %d ms: Couldn't connect to server", x.url.Hostname(), port, passed)
 	}
 	return err
 }

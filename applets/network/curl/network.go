@@ -138,21 +138,13 @@ func (t *tool) chooseProxy(r *http.Request) (*url.URL, error) {
 	if t.unixSocket != "" {
 		return nil, nil
 	}
-	first := func(names ...string) string {
-		for _, name := range names {
-			if value := os.Getenv(name); value != "" {
-				return value
-			}
-		}
-		return ""
-	}
-	proxy, not := t.proxy, t.noProxy
+	proxy, forAll := t.proxy, cmp.Or(os.Getenv("all_proxy"), os.Getenv("ALL_PROXY"))
 	if proxy == "" && r.URL.Scheme == "http" {
-		proxy = first("http_proxy", "all_proxy", "ALL_PROXY")
+		proxy = cmp.Or(os.Getenv("http_proxy"), forAll)
 	} else if proxy == "" {
-		proxy = first("https_proxy", "HTTPS_PROXY", "all_proxy", "ALL_PROXY")
+		proxy = cmp.Or(os.Getenv("https_proxy"), os.Getenv("HTTPS_PROXY"), forAll)
 	}
-	not = cmp.Or(not, first("no_proxy", "NO_PROXY"))
+	not := cmp.Or(t.noProxy, os.Getenv("no_proxy"), os.Getenv("NO_PROXY"))
 	if proxy == "" || matchHost(r.URL.Hostname(), not) {
 		return nil, nil
 	}

@@ -32,7 +32,7 @@ func (t *tool) newQuestion(text string) (*question, error) {
 	}
 	q := &question{method: "GET", url: target, header: http.Header{}}
 	q.header.Set("Accept", "*/*")
-	q.header.Set("User-Agent", "curl/"+version.Version+" (corebox)")
+	q.header.Set("User-Agent", cmp.Or(t.userAgent, "curl/"+version.Version+" (corebox)"))
 	if t.head {
 		q.method = "HEAD"
 	}
@@ -44,9 +44,6 @@ func (t *tool) newQuestion(text string) (*question, error) {
 	}
 	if t.byteRange != "" {
 		q.header.Set("Range", "bytes="+t.byteRange)
-	}
-	if t.userAgent != "" {
-		q.header.Set("User-Agent", t.userAgent)
 	}
 	if t.referer != "" {
 		q.header.Set("Referer", t.referer)
@@ -68,9 +65,7 @@ func (t *tool) newQuestion(text string) (*question, error) {
 	if err := t.setHeaders(q); err != nil {
 		return nil, err
 	}
-	if t.method != "" {
-		q.method = t.method
-	}
+	q.method = cmp.Or(t.method, q.method)
 	return q, nil
 }
 

@@ -54,17 +54,16 @@ func (x *exchange) variable(name string, failed error) string {
 		}
 		return fmt.Sprintf("%.6f", at.Sub(x.start).Seconds())
 	}
-	number := func(n int64) string { return fmt.Sprint(n) }
 	speed := func(n int64) string { return fmt.Sprintf("%.0f", float64(n)/max(time.Since(x.start).Seconds(), 1e-6)) }
 	switch name {
 	case "http_code", "response_code":
 		return fmt.Sprintf("%03d", x.status())
 	case "size_download":
-		return number(x.received)
+		return fmt.Sprint(x.received)
 	case "size_upload":
-		return number(x.uploaded)
+		return fmt.Sprint(x.uploaded)
 	case "size_header":
-		return number(x.headBytes)
+		return fmt.Sprint(x.headBytes)
 	case "speed_download":
 		return speed(x.received)
 	case "speed_upload":

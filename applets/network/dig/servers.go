@@ -33,10 +33,8 @@ func resolver() (*dns.ClientConfig, error) {
 
 // servers gives the addresses to ask, of the family that is wanted.
 func (l lookup) servers(ctx context.Context) ([]dig.Server, error) {
-	var names []string
-	if l.server != "" {
-		names = []string{l.server}
-	} else {
+	names := []string{l.server}
+	if l.server == "" {
 		config, err := resolver()
 		if err != nil {
 			return nil, err

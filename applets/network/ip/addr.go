@@ -117,10 +117,7 @@ func (t *tool) addressFilter(w *words) (addrFilter, error) {
 				f.to = f.to.Masked()
 			}
 		default:
-			var known bool
-			if known, err = f.take(word, w); !known {
-				_, err = f.take("dev", &words{[]string{word}})
-			}
+			err = f.take(word, w)
 		}
 		if err != nil {
 			return f, err

@@ -55,9 +55,7 @@ func (t *tool) readLinks() ([]link, error) {
 // linkName returns the name for an index; a link that is gone is called if7.
 func (t *tool) linkName(index int) string {
 	if t.links == nil {
-		if _, err := t.readLinks(); err != nil {
-			return fmt.Sprintf("if%d", index)
-		}
+		_, _ = t.readLinks() // without the links, the index is the name
 	}
 	if l, ok := t.links[index]; ok {
 		return l.name()
@@ -108,8 +106,8 @@ func (f linkFilter) match(l link) bool {
 		(f.kind == "" || f.kind == l.kind())
 }
 
-// take reads one word of a filter, or says that it is none of its own.
-func (f *linkFilter) take(word string, w *words) (ok bool, err error) {
+// take reads one word of a filter. An unknown word names a device.
+func (f *linkFilter) take(word string, w *words) (err error) {
 	switch word {
 	case "up":
 		f.up = true
@@ -120,19 +118,15 @@ func (f *linkFilter) take(word string, w *words) (ok bool, err error) {
 	case "dev":
 		f.index, err = w.deviceIndex(word)
 	default:
-		return false, nil
+		return f.take("dev", &words{[]string{word}})
 	}
-	return true, err
+	return err
 }
 
 func (t *tool) linkShow(w *words) error {
 	var filter linkFilter
 	for word, ok := w.next(); ok; word, ok = w.next() {
-		known, err := filter.take(word, w)
-		if !known {
-			_, err = filter.take("dev", &words{[]string{word}})
-		}
-		if err != nil {
+		if err := filter.take(word, w); err != nil {
 			return err
 		}
 	}

@@ -1,6 +1,7 @@
 package ip
 
 import (
+	"cmp"
 	"fmt"
 
 	"github.com/vishvananda/netlink"
@@ -90,13 +91,8 @@ func (t *tool) kindSettings(r *record, l link) object {
 }
 
 func vlanProtocol(p netlink.VlanProtocol) string {
-	switch p {
-	case netlink.VLAN_PROTOCOL_8021Q:
-		return "802.1Q"
-	case netlink.VLAN_PROTOCOL_8021AD:
-		return "802.1ad"
-	}
-	return fmt.Sprintf("0x%x", int(p))
+	names := map[netlink.VlanProtocol]string{netlink.VLAN_PROTOCOL_8021Q: "802.1Q", netlink.VLAN_PROTOCOL_8021AD: "802.1ad"}
+	return cmp.Or(names[p], fmt.Sprintf("0x%x", int(p)))
 }
 
 func macvlanMode(m netlink.MacvlanMode) string {

@@ -136,14 +136,10 @@ func (t *tool) neighbourRecord(n neighbour, f neighbourFilter) *record {
 	if hardware != nil {
 		r.say("lladdr", address(hardware), "lladdr %s ")
 	}
-	if n.flags&netlink.NTF_ROUTER != 0 {
-		r.say("router", nil, "router ")
-	}
-	if n.flags&netlink.NTF_PROXY != 0 {
-		r.say("proxy", nil, "proxy ")
-	}
-	if n.flags&netlink.NTF_EXT_LEARNED != 0 {
-		r.say("extern_learn", nil, "extern_learn ")
+	for _, flag := range []namedBit{{netlink.NTF_ROUTER, "router"}, {netlink.NTF_PROXY, "proxy"}, {netlink.NTF_EXT_LEARNED, "extern_learn"}} {
+		if uint32(n.flags)&flag.bit != 0 {
+			r.say(flag.name, nil, flag.name+" ")
+		}
 	}
 	if times := n.Attrs[netlink.NDA_CACHEINFO]; t.stats > 0 && len(times) >= 16 {
 		const ticks = 100 // a second

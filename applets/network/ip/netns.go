@@ -15,7 +15,7 @@ import (
 func (t *tool) netns(w *words) error {
 	return t.run(w, "netns", []command{
 		{"list", (*tool).netnsList}, {"show", (*tool).netnsList},
-		{"add", (*tool).netnsAdd}, {"delete", (*tool).netnsDelete}, {"exec", (*tool).netnsExec},
+		{"add", netnsChange("add", netx.AddNamespace)}, {"delete", netnsChange("delete", netx.DeleteNamespace)}, {"exec", (*tool).netnsExec},
 	})
 }
 
@@ -35,26 +35,17 @@ func (t *tool) netnsList(*words) error {
 	return nil
 }
 
-func (t *tool) netnsAdd(w *words) error {
-	name, err := w.value("add")
-	if err != nil {
-		return err
+func netnsChange(verb string, change func(name string) error) func(*tool, *words) error {
+	return func(_ *tool, w *words) error {
+		name, err := w.value(verb)
+		if err != nil {
+			return err
+		}
+		if err := change(name); err != nil {
+			return cli.Cannot(verb+" namespace", name, err)
+		}
+		return nil
 	}
-	if err := netx.AddNamespace(name); err != nil {
-		return cli.Cannot("add namespace", name, err)
-	}
-	return nil
-}
-
-func (t *tool) netnsDelete(w *words) error {
-	name, err := w.value("delete")
-	if err != nil {
-		return err
-	}
-	if err := netx.DeleteNamespace(name); err != nil {
-		return cli.Cannot("delete namespace", name, err)
-	}
-	return nil
 }
 
 func (t *tool) netnsExec(w *words) error {

@@ -125,11 +125,10 @@ func routeWord(r *netlink.Route, word string, w *words) (known bool, err error) 
 }
 
 // setGateway reads "via ADDRESS"; an IPv4 route may go "via inet6 ADDRESS".
-func setGateway(r *netlink.Route, w *words) error {
+func setGateway(r *netlink.Route, w *words) (err error) {
 	next, _ := w.peek()
 	if next != "inet6" {
-		gateway, err := w.address("via")
-		r.Gw = gateway
+		r.Gw, err = w.address("via")
 		return err
 	}
 	w.next()

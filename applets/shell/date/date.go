@@ -73,32 +73,28 @@ func Main(c *cli.Call) error {
 }
 
 func iso(format *string) func(string) error {
-	return func(exact string) error {
-		formats := map[string]string{
-			"": "%Y-%m-%d", "date": "%Y-%m-%d", "hours": "%Y-%m-%dT%H%:z", "minutes": "%Y-%m-%dT%H:%M%:z",
-			"seconds": "%Y-%m-%dT%H:%M:%S%:z", "ns": "%Y-%m-%dT%H:%M:%S,%N%:z",
-		}
-		return choose(format, formats, exact)
-	}
+	return choose(format, map[string]string{
+		"": "%Y-%m-%d", "date": "%Y-%m-%d", "hours": "%Y-%m-%dT%H%:z", "minutes": "%Y-%m-%dT%H:%M%:z",
+		"seconds": "%Y-%m-%dT%H:%M:%S%:z", "ns": "%Y-%m-%dT%H:%M:%S,%N%:z",
+	})
 }
 
 func rfc3339(format *string) func(string) error {
-	return func(exact string) error {
-		formats := map[string]string{"date": "%Y-%m-%d", "seconds": "%Y-%m-%d %H:%M:%S%:z", "ns": "%Y-%m-%d %H:%M:%S.%N%:z"}
-		return choose(format, formats, exact)
-	}
+	return choose(format, map[string]string{"date": "%Y-%m-%d", "seconds": "%Y-%m-%d %H:%M:%S%:z", "ns": "%Y-%m-%d %H:%M:%S.%N%:z"})
 }
 
-func choose(format *string, formats map[string]string, exact string) error {
-	chosen, ok := formats[exact]
-	for name, f := range formats { // no two begin with the same letter
-		if exact != "" && strings.HasPrefix(name, exact) {
-			chosen, ok = f, true
+func choose(format *string, formats map[string]string) func(string) error {
+	return func(exact string) error {
+		chosen, ok := formats[exact]
+		for name, f := range formats { // no two begin with the same letter
+			if exact != "" && strings.HasPrefix(name, exact) {
+				chosen, ok = f, true
+			}
 		}
+		if !ok {
+			return fmt.Errorf("expected date, seconds or ns")
+		}
+		*format = chosen
+		return nil
 	}
-	if !ok {
-		return fmt.Errorf("expected date, seconds or ns")
-	}
-	*format = chosen
-	return nil
 }

@@ -112,22 +112,11 @@ func (e *expression) apply(a, operator, b string) string {
 	if xOK && yOK {
 		order = x.Cmp(y)
 	}
-	holds := false
-	switch operator {
-	case "=", "==":
-		holds = order == 0
-	case "!=":
-		holds = order != 0
-	case "<":
-		holds = order < 0
-	case "<=":
-		holds = order <= 0
-	case ">":
-		holds = order > 0
-	case ">=":
-		holds = order >= 0
+	holds := map[string]bool{
+		"=": order == 0, "==": order == 0, "!=": order != 0,
+		"<": order < 0, "<=": order <= 0, ">": order > 0, ">=": order >= 0,
 	}
-	if holds {
+	if holds[operator] {
 		return "1"
 	}
 	return "0"

@@ -17,7 +17,6 @@ import (
 const (
 	exitTimedOut = 124
 	exitOwn      = 125
-	exitSignal   = 128 // and the signal's number
 )
 
 type runner struct {
@@ -116,14 +115,9 @@ func (r runner) send(pid int, s syscall.Signal) {
 }
 
 func exitCode(state *os.ProcessState, timedOut, keepStatus bool) int {
-	status := state.Sys().(syscall.WaitStatus)
-	code := status.ExitStatus()
-	if status.Signaled() {
-		code = exitSignal + int(status.Signal())
-		keepStatus = keepStatus || status.Signal() == syscall.SIGKILL
-	}
-	if timedOut && !keepStatus {
+	isKilled := state.Sys().(syscall.WaitStatus).Signal() == syscall.SIGKILL
+	if timedOut && !keepStatus && !isKilled {
 		return exitTimedOut
 	}
-	return code
+	return cli.ExitCode(state)
 }

@@ -13,6 +13,7 @@ import (
 
 	"github.com/corebox-os/corebox/applets/internal/columns"
 	"github.com/corebox-os/corebox/pkg/base/cli"
+	"github.com/corebox-os/corebox/pkg/base/lists"
 )
 
 // Main describes the CPUs, in a summary or one by one.
@@ -70,10 +71,9 @@ func printList(out io.Writer, cpus []cpu, o columns.Options) error {
 	for _, name := range []string{"CPU", "CORE", "SOCKET", "NODE", "ONLINE"} {
 		headings = append(headings, columns.Column{Name: name, Right: true})
 	}
-	var rows [][]string
-	for _, c := range cpus {
-		rows = append(rows, []string{strconv.Itoa(c.number), strconv.Itoa(c.core), strconv.Itoa(c.socket), c.node, "yes"})
-	}
+	rows := lists.Map(cpus, func(c cpu) []string {
+		return []string{strconv.Itoa(c.number), strconv.Itoa(c.core), strconv.Itoa(c.socket), c.node, "yes"}
+	})
 	if !o.Raw {
 		return o.Print(out, headings, rows)
 	}

@@ -33,11 +33,9 @@ func Find(c *cli.Call) error {
 	for _, p := range found {
 		line := fmt.Sprint(p.PID)
 		switch {
-		case command && len(p.Args) == 0:
-			line += " " + p.Name
-		case command:
+		case command && len(p.Args) > 0:
 			line += " " + strings.Join(p.Args, " ")
-		case name:
+		case command, name:
 			line += " " + p.Name
 		}
 		lines = append(lines, line)

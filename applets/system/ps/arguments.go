@@ -82,19 +82,7 @@ func (a *arguments) bsd(operands []string) error {
 }
 
 func (a *arguments) takesArgument(letter rune) *[]string {
-	switch letter {
-	case 'o':
-		return &a.format
-	case 'p':
-		return &a.pids
-	case 'U':
-		return &a.users
-	case 't':
-		return &a.terminals
-	case 'k':
-		return &a.sort
-	}
-	return nil
+	return map[rune]*[]string{'o': &a.format, 'p': &a.pids, 'U': &a.users, 't': &a.terminals, 'k': &a.sort}[letter]
 }
 
 func (a *arguments) letter(letter rune) error {

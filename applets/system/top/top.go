@@ -94,14 +94,8 @@ func (v *view) show(s *screen.Session, interval time.Duration, times int) error 
 		switch key {
 		case 'q', screen.Interrupt:
 			return nil
-		case 'P':
-			v.order = "%CPU"
-		case 'M':
-			v.order = "%MEM"
-		case 'N':
-			v.order = "PID"
-		case 'T':
-			v.order = "TIME+"
+		case 'P', 'M', 'N', 'T':
+			v.order = map[rune]string{'P': "%CPU", 'M': "%MEM", 'N': "PID", 'T': "TIME+"}[rune(key)]
 		case 'c':
 			v.commandLine = !v.commandLine
 		case 'h', '?':

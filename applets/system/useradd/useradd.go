@@ -15,34 +15,30 @@ import (
 // Main creates a user, as an entry of passwd.users in a config would.
 func Main(c *cli.Call) error {
 	user := types.PasswdUser{System: new(false), NoUserGroup: new(false), NoCreateHome: new(true)}
-	root := "/"
 	var groups []string
 	skeleton := ""
-	text := func(field **string) func(string) error {
-		return func(value string) error { *field = &value; return nil }
-	}
 	set := func(field *bool, to bool) func(string) error { return func(string) error { *field = to; return nil } }
-	o := c.Options("NAME", "useradd -m -G sudo,docker ops")
-	o.Func(text(&user.Gecos), 'c', "comment", "TEXT", "full name")
-	o.Func(text(&user.HomeDir), 'd', "home-dir", "DIR", "home directory (default: /var/home/NAME)")
-	o.Func(text(&user.HomeDir), 0, "home", "DIR", "like --home-dir")
-	o.Func(text(&user.PrimaryGroup), 'g', "gid", "GROUP", "primary group")
-	o.Value(&groups, 'G', "groups", "GROUP,...", "supplementary groups")
-	o.Func(set(user.NoCreateHome, false), 'm', "create-home", "", "create the home directory")
-	o.Func(set(user.NoCreateHome, true), 'M', "no-create-home", "", "do not create it (default)")
-	o.Value(&skeleton, 'k', "skel", "DIR", "with -m: copy DIR into the new home directory (default: /etc/skel)")
-	o.Func(set(user.NoUserGroup, false), 'U', "user-group", "", "create a group with the user's name (default)")
-	o.Func(set(user.NoUserGroup, true), 'N', "no-user-group", "", "do not create it")
-	o.Func(text(&user.PasswordHash), 'p', "password", "HASH", "password hash")
-	o.Flag(user.System, 'r', "system", "take the ID from the system range")
-	o.Func(text(&user.Shell), 's', "shell", "FILE", "login shell")
-	o.Func(func(value string) error { id, err := strconv.Atoi(value); user.UID = &id; return err }, 'u', "uid", "ID", "user ID")
+	t := newTool(c, "useradd -m -G sudo,docker ops")
+	t.text(&user.Gecos, 'c', "comment", "TEXT", "full name")
+	t.text(&user.HomeDir, 'd', "home-dir", "DIR", "home directory (default: /var/home/NAME)")
+	t.text(&user.HomeDir, 0, "home", "DIR", "like --home-dir")
+	t.text(&user.PrimaryGroup, 'g', "gid", "GROUP", "primary group")
+	t.Value(&groups, 'G', "groups", "GROUP,...", "supplementary groups")
+	t.Func(set(user.NoCreateHome, false), 'm', "create-home", "", "create the home directory")
+	t.Func(set(user.NoCreateHome, true), 'M', "no-create-home", "", "do not create it (default)")
+	t.Value(&skeleton, 'k', "skel", "DIR", "with -m: copy DIR into the new home directory (default: /etc/skel)")
+	t.Func(set(user.NoUserGroup, false), 'U', "user-group", "", "create a group with the user's name (default)")
+	t.Func(set(user.NoUserGroup, true), 'N', "no-user-group", "", "do not create it")
+	t.text(&user.PasswordHash, 'p', "password", "HASH", "password hash")
+	t.Flag(user.System, 'r', "system", "take the ID from the system range")
+	t.text(&user.Shell, 's', "shell", "FILE", "login shell")
+	t.Func(func(value string) error { id, err := strconv.Atoi(value); user.UID = &id; return err }, 'u', "uid", "ID", "user ID")
 	var later userChange // what a config has no field for
-	o.Func(text(&later.expires), 'e', "expiredate", "DATE", "day from which the account is closed")
-	o.Func(text(&later.inactive), 'f', "inactive", "DAYS", "close the account this long after its password has expired")
-	o.Flag(&later.sharesID, 'o', "non-unique", "with -u: allow an ID that is in use")
-	o.Value(&root, 'R', "root", "DIR", "change the files below DIR")
-	operands, err := o.Parse()
+	t.text(&later.expires, 'e', "expiredate", "DATE", "day from which the account is closed")
+	t.text(&later.inactive, 'f', "inactive", "DAYS", "close the account this long after its password has expired")
+	t.Flag(&later.sharesID, 'o', "non-unique", "with -u: allow an ID that is in use")
+	t.Value(&t.root, 'R', "root", "DIR", "change the files below DIR")
+	operands, err := t.Parse()
 	if err != nil {
 		return err
 	}
@@ -51,7 +47,7 @@ func Main(c *cli.Call) error {
 	}
 	user.Name = operands[0]
 	user.Groups = lists.Map(groups, func(group string) types.Group { return types.Group(group) })
-	t := &tool{root: root, name: user.Name}
+	t.name = user.Name
 	if err := later.applySecret(make([]string, shadowFields)); err != nil {
 		return t.fail("add", err)
 	}
@@ -62,7 +58,7 @@ func Main(c *cli.Call) error {
 	if later.sharesID && user.UID != nil {
 		later.uid, user.UID = new(strconv.Itoa(*user.UID)), nil
 	}
-	if err = provision.AddUser(root, user); errors.Is(err, provision.ErrUserExists) {
+	if err = provision.AddUser(t.root, user); errors.Is(err, provision.ErrUserExists) {
 		return cli.ExitWith(exitNameInUse, cli.Cannot("add", user.Name, err))
 	} else if err != nil {
 		return cli.Cannot("add", user.Name, err)

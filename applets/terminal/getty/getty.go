@@ -31,7 +31,6 @@ type getty struct {
 // Main runs getty TTY [BAUD] [TERM].
 func Main(c *cli.Call) error {
 	g := getty{root: "/"}
-	var ignored bool
 	o := c.Options("TTY [BAUD[,BAUD...]] [TERM]", "getty --keep-baud ttyS0 115200 vt220\ngetty --autologin core tty1 linux")
 	o.Value(&g.autologin, 'a', "autologin", "USER", "log USER in automatically")
 	o.Value(&g.developer, 0, "autologin-dev", "USER", "like --autologin, only on a development image (kernel parameter corebox.dev)")
@@ -39,7 +38,7 @@ func Main(c *cli.Call) error {
 	o.Value(&g.root, 0, "root", "DIR", "read etc/issue, etc/shadow and proc/cmdline below DIR")
 	o.Flag(&g.keepBaud, 0, "keep-baud", "keep the baud rate set by the kernel; BAUD is the fallback")
 	o.Flag(&g.local, 'L', "local-line", "local line: ignore carrier detect")
-	o.Flag(&ignored, 0, "noclear", "ignored: the screen is never cleared")
+	o.Flag(new(bool), 0, "noclear", "ignored: the screen is never cleared")
 	operands, err := o.Parse()
 	if err != nil {
 		return err

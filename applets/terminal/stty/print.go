@@ -37,9 +37,7 @@ func (l *lines) end() {
 }
 
 func (t terminal) newLines() *lines {
-	l := &lines{width: int(t.size().Col)}
-	l.width = cmp.Or(l.width, 80)
-	return l
+	return &lines{width: cmp.Or(int(t.size().Col), 80)}
 }
 
 func (t terminal) printAll(w io.Writer) {

@@ -15,6 +15,7 @@ import (
 	"github.com/corebox-os/corebox/applets/terminal/vi/internal/editor"
 	"github.com/corebox-os/corebox/pkg/base/atomicfile"
 	"github.com/corebox-os/corebox/pkg/base/cli"
+	"github.com/corebox-os/corebox/pkg/base/filemode"
 	"github.com/corebox-os/corebox/pkg/base/terminal"
 )
 
@@ -136,7 +137,7 @@ func write(name, text string, overwrite bool) error {
 	if real, err := filepath.EvalSymlinks(name); err == nil {
 		path = real
 	}
-	mode := fs.FileMode(0o666) &^ umask()
+	mode := fs.FileMode(0o666 &^ filemode.Umask())
 	info, err := os.Stat(path)
 	if err == nil {
 		if !overwrite {
@@ -159,10 +160,4 @@ func write(name, text string, overwrite bool) error {
 		return cli.Cannot("write", name, err)
 	}
 	return nil
-}
-
-func umask() fs.FileMode {
-	mask := unix.Umask(0o77)
-	unix.Umask(mask)
-	return fs.FileMode(mask)
 }

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/corebox-os/corebox/pkg/base/cli"
+	"github.com/corebox-os/corebox/pkg/base/lists"
 	"github.com/corebox-os/corebox/pkg/base/strftime"
 	"github.com/corebox-os/corebox/pkg/tools/diff"
 )
@@ -44,11 +45,10 @@ type run struct {
 func Main(c *cli.Call) error {
 	c.WriteFailure = exitTrouble
 	r := &run{call: c, context: -1}
-	var normal bool
 	o := c.Options("FROM TO", "diff -u old.conf new.conf\ndiff -rq /etc /usr/share/factory/etc")
 	o.Func(func(string) error { r.context = max(r.context, 3); return nil }, 'u', "", "", "unified format")
 	o.Func(func(n string) error { _, err := fmt.Sscan(n, &r.context); return err }, 'U', "unified", "N", "unified format with N lines of context")
-	o.Flag(&normal, 0, "normal", "normal format (default)")
+	o.Flag(new(bool), 0, "normal", "normal format (default)")
 	o.Flag(&r.brief, 'q', "brief", "only report whether files differ")
 	o.Flag(&r.same, 's', "report-identical-files", "report identical files")
 	o.Flag(&r.recurse, 'r', "recursive", "compare directories recursively")
@@ -208,11 +208,7 @@ func (r *run) key(line []byte) string {
 
 // withoutEmpty leaves out the changes of nothing but empty lines.
 func withoutEmpty(a, b [][]byte, changes []diff.Change) []diff.Change {
-	var kept []diff.Change
-	for _, c := range changes {
-		if len(bytes.Trim(bytes.Join(append(a[c.A:c.AEnd:c.AEnd], b[c.B:c.BEnd]...), nil), "\n")) > 0 {
-			kept = append(kept, c)
-		}
-	}
-	return kept
+	return lists.Filter(changes, func(c diff.Change) bool {
+		return len(bytes.Trim(bytes.Join(append(a[c.A:c.AEnd:c.AEnd], b[c.B:c.BEnd]...), nil), "\n")) > 0
+	})
 }

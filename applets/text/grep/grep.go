@@ -207,9 +207,7 @@ func (r *run) read(name string, in io.Reader) {
 		r.fail(cli.Cannot("read", name, err))
 	}
 	selected := result.Count > 0
-	if selected {
-		r.matched = true
-	}
+	r.matched = r.matched || selected
 	switch {
 	case r.quiet:
 	case r.list && selected, r.without && !selected:

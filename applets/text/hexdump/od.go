@@ -8,6 +8,7 @@ import (
 
 	"github.com/corebox-os/corebox/applets/text/hexdump/internal/dump"
 	"github.com/corebox-os/corebox/pkg/base/cli"
+	"github.com/corebox-os/corebox/pkg/base/lists"
 )
 
 // A way of od to print a line; with text, what the bytes are as characters follows.
@@ -29,11 +30,12 @@ func Od(c *cli.Call) error {
 		}
 		return nil
 	}, 'A', "address-radix", "BASE", "print offsets in BASE: d, o, x, or n for none")
-	o.Func(func(text string) error {
+	addWays := func(text string) error {
 		more, err := parseWays(text)
 		ways = append(ways, more...)
 		return err
-	}, 't', "format", "TYPE", "output type: a, c, or d, o, u, x with a size (x1, d4); a z suffix adds the characters")
+	}
+	o.Func(addWays, 't', "format", "TYPE", "output type: a, c, or d, o, u, x with a size (x1, d4); a z suffix adds the characters")
 	for _, short := range []struct {
 		letter     rune
 		same, help string
@@ -42,11 +44,7 @@ func Od(c *cli.Call) error {
 		{'i', "d4", "four bytes in decimal"}, {'l', "d8", "eight bytes in decimal"}, {'o', "o2", "two-byte units in octal"},
 		{'s', "d2", "two-byte units in signed decimal"}, {'x', "x2", "two-byte units in hexadecimal"},
 	} {
-		o.Func(func(string) error {
-			more, err := parseWays(short.same)
-			ways = append(ways, more...)
-			return err
-		}, short.letter, "", "", short.help+", as -t "+short.same)
+		o.Func(func(string) error { return addWays(short.same) }, short.letter, "", "", short.help+", as -t "+short.same)
 	}
 	o.Value(&length, 'N', "read-bytes", "N", "print at most N bytes")
 	o.Value(&skip, 'j', "skip-bytes", "N", "skip the first N bytes")
@@ -68,10 +66,7 @@ func Od(c *cli.Call) error {
 		return err
 	}
 	defer r.Close()
-	var printers []func([]byte) string
-	for _, way := range ways {
-		printers = append(printers, way.Printer())
-	}
+	printers := lists.Map(ways, way.Printer)
 	var lines []byte
 	d := dump.Dump{Width: width, Squeeze: !all, Line: func(at int64, data []byte) string {
 		lines = appendAddress(lines[:0], at, base)

@@ -2,6 +2,7 @@
 package sed
 
 import (
+	"cmp"
 	"io"
 	"os"
 	"strings"
@@ -39,8 +40,7 @@ func Main(c *cli.Call) error {
 	o.Flag(&separate, 's', "separate", "treat files separately instead of as one stream")
 	o.Flag(&zero, 'z', "null-data", "lines end in NUL")
 	o.Value(&options.Width, 'l', "line-length", "N", "line wrap length for the l command")
-	var unbuffered bool
-	o.Flag(&unbuffered, 'u', "unbuffered", "flush after each line (always on)")
+	o.Flag(new(bool), 'u', "unbuffered", "flush after each line (always on)")
 	files, err := o.Parse()
 	if err != nil {
 		return err
@@ -64,9 +64,7 @@ func Main(c *cli.Call) error {
 	}
 	r := run{call: c, machine: machine, backup: backup, follows: follows}
 	code, err := r.files(files, inPlace, separate)
-	if closeErr := machine.Close(); err == nil {
-		err = closeErr
-	}
+	err = cmp.Or(err, machine.Close())
 	switch {
 	case err != nil:
 		return cli.ExitWith(exitTrouble, err)

@@ -25,7 +25,6 @@ func Main(c *cli.Call) error {
 	cli.DefaultSignals()
 	opts := options{count: "10", end: '\n'}
 	var quiet, verbose, zero bool
-	var interval string
 	o := c.Options("[FILE...]", "tail -n 50 /var/log/messages\ntail -F access.log\ntail -n +2 table.csv")
 	set := func(inBytes bool) func(string) error {
 		return func(text string) error {
@@ -43,7 +42,7 @@ func Main(c *cli.Call) error {
 	o.Flag(&quiet, 'q', "quiet", "never print file names")
 	o.Flag(&verbose, 'v', "verbose", "always print file names")
 	o.Flag(&zero, 'z', "zero-terminated", "lines end in NUL")
-	o.Value(&interval, 's', "sleep-interval", "SECONDS", "accepted for compatibility; changes are detected immediately")
+	o.Value(new(string), 's', "sleep-interval", "SECONDS", "accepted for compatibility; changes are detected immediately")
 	files, err := o.Parse()
 	if err != nil {
 		return err

@@ -15,33 +15,20 @@ func class(name string) func(b byte) bool {
 	}
 	upper, lower, digit, graph := between('A', 'Z'), between('a', 'z'), between('0', '9'), between('!', '~')
 	alnum := func(b byte) bool { return upper(b) || lower(b) || digit(b) }
-	switch name {
-	case "alnum":
-		return alnum
-	case "alpha":
-		return func(b byte) bool { return upper(b) || lower(b) }
-	case "blank":
-		return func(b byte) bool { return b == ' ' || b == '\t' }
-	case "cntrl":
-		return func(b byte) bool { return b < ' ' || b == 0x7f }
-	case "digit":
-		return digit
-	case "graph":
-		return graph
-	case "lower":
-		return lower
-	case "print":
-		return between(' ', '~')
-	case "punct":
-		return func(b byte) bool { return graph(b) && !alnum(b) }
-	case "space":
-		return func(b byte) bool { return b == ' ' || b >= '\t' && b <= '\r' }
-	case "upper":
-		return upper
-	case "xdigit":
-		return func(b byte) bool { return digit(b) || b >= 'a' && b <= 'f' || b >= 'A' && b <= 'F' }
-	}
-	return nil
+	return map[string]func(byte) bool{
+		"alnum":  alnum,
+		"alpha":  func(b byte) bool { return upper(b) || lower(b) },
+		"blank":  func(b byte) bool { return b == ' ' || b == '\t' },
+		"cntrl":  func(b byte) bool { return b < ' ' || b == 0x7f },
+		"digit":  digit,
+		"graph":  graph,
+		"lower":  lower,
+		"print":  between(' ', '~'),
+		"punct":  func(b byte) bool { return graph(b) && !alnum(b) },
+		"space":  func(b byte) bool { return b == ' ' || b >= '\t' && b <= '\r' },
+		"upper":  upper,
+		"xdigit": func(b byte) bool { return digit(b) || b >= 'a' && b <= 'f' || b >= 'A' && b <= 'F' },
+	}[name]
 }
 
 // parse reads a set: characters, ranges, escapes, [:class:], [=x=], and [x*n], which

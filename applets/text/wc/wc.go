@@ -11,6 +11,7 @@ import (
 	"unicode/utf8"
 
 	"github.com/corebox-os/corebox/pkg/base/cli"
+	"github.com/corebox-os/corebox/pkg/base/lists"
 	"github.com/corebox-os/corebox/pkg/base/terminal"
 )
 
@@ -31,12 +32,7 @@ func Main(c *cli.Call) error {
 		return err
 	}
 	shown := []bool{lines, words, chars, size, longest}
-	columns := 0
-	for _, on := range shown {
-		if on {
-			columns++
-		}
-	}
+	columns := lists.Count(shown, func(on bool) bool { return on })
 	if columns == 0 {
 		shown, columns = []bool{true, true, false, true, false}, 3
 	}

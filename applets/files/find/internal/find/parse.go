@@ -3,8 +3,11 @@ package find
 import (
 	"errors"
 	"fmt"
+	"slices"
 	"strconv"
 	"strings"
+
+	"golang.org/x/sys/unix"
 
 	"github.com/corebox-os/corebox/pkg/tools/tree"
 )
@@ -57,11 +60,9 @@ func (p *parser) next() (string, error) {
 
 // accept takes the next word if it is one of words.
 func (p *parser) accept(words ...string) bool {
-	for _, word := range words {
-		if len(p.rest) > 0 && p.rest[0] == word {
-			p.rest = p.rest[1:]
-			return true
-		}
+	if len(p.rest) > 0 && slices.Contains(words, p.rest[0]) {
+		p.rest = p.rest[1:]
+		return true
 	}
 	return false
 }
@@ -146,13 +147,10 @@ func (p *parser) text(make func(string) (test, error)) primary {
 }
 
 // number makes a primary that compares a number: +7 is more than 7, -7 less, 7 just that.
-func (p *parser) number(value func(*tree.File) (n int64, ok bool)) primary {
+func (p *parser) number(value func(*unix.Stat_t) int64) primary {
 	return p.text(func(word string) (test, error) {
 		compare, err := comparison(word)
-		return func(f *tree.File) bool {
-			n, ok := value(f)
-			return ok && compare(n)
-		}, err
+		return p.onStat(func(s *unix.Stat_t) bool { return compare(value(s)) }), err
 	})
 }
 

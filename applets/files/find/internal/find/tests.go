@@ -116,10 +116,7 @@ func (p *parser) kind(of func(*tree.File) uint32) func(string) (test, error) {
 			}
 			kinds = append(kinds, kind)
 		}
-		return func(f *tree.File) bool {
-			found := of(f)
-			return slices.Contains(kinds, found)
-		}, nil
+		return func(f *tree.File) bool { return slices.Contains(kinds, of(f)) }, nil
 	}
 }
 
@@ -155,13 +152,11 @@ func (p *parser) empty(f *tree.File) bool {
 	return false
 }
 
-func (p *parser) field(get func(*unix.Stat_t) int64) func(*tree.File) (int64, bool) {
-	return func(f *tree.File) (int64, bool) {
+// onStat makes a test of a file's status. It is false for a file whose status cannot be read.
+func (p *parser) onStat(holds func(*unix.Stat_t) bool) test {
+	return func(f *tree.File) bool {
 		stat := p.stat(f)
-		if stat == nil {
-			return 0, false
-		}
-		return get(stat), true
+		return stat != nil && holds(stat)
 	}
 }
 
@@ -178,11 +173,7 @@ func (p *parser) size(word string) (test, error) {
 	if err != nil {
 		return nil, fmt.Errorf("%q is not a size such as 10k, +1M or -512c", word)
 	}
-	value := p.field(func(s *unix.Stat_t) int64 { return (s.Size + unit - 1) / unit })
-	return func(f *tree.File) bool {
-		n, ok := value(f)
-		return ok && compare(n)
-	}, nil
+	return p.onStat(func(s *unix.Stat_t) bool { return compare((s.Size + unit - 1) / unit) }), nil
 }
 
 // perm takes the mode alone for just these permissions, with - for all of them, with /
@@ -197,11 +188,7 @@ func (p *parser) perm(word string) (test, error) {
 		return nil, err
 	}
 	wanted := change.Apply(0, 0)
-	return func(f *tree.File) bool {
-		stat := p.stat(f)
-		if stat == nil {
-			return false
-		}
+	return p.onStat(func(stat *unix.Stat_t) bool {
 		switch mode := stat.Mode & filemode.Permissions; word[0] {
 		case '-':
 			return mode&wanted == wanted
@@ -210,30 +197,26 @@ func (p *parser) perm(word string) (test, error) {
 		default:
 			return mode == wanted
 		}
-	}, nil
+	}), nil
 }
 
 func (p *parser) user(name string) (test, error) {
 	uid, err := owner.UserID(name)
-	return func(f *tree.File) bool { stat := p.stat(f); return stat != nil && stat.Uid == uid }, err
+	return p.onStat(func(stat *unix.Stat_t) bool { return stat.Uid == uid }), err
 }
 
 func (p *parser) group(name string) (test, error) {
 	gid, err := owner.GroupID(name)
-	return func(f *tree.File) bool { stat := p.stat(f); return stat != nil && stat.Gid == gid }, err
+	return p.onStat(func(stat *unix.Stat_t) bool { return stat.Gid == gid }), err
 }
 
 func (p *parser) nameless(group bool) test {
-	return func(f *tree.File) bool {
-		stat := p.stat(f)
-		switch {
-		case stat == nil:
-			return false
-		case group:
+	return p.onStat(func(stat *unix.Stat_t) bool {
+		if group {
 			return p.names.Group(stat.Gid) == strconv.FormatUint(uint64(stat.Gid), 10)
 		}
 		return p.names.User(stat.Uid) == strconv.FormatUint(uint64(stat.Uid), 10)
-	}
+	})
 }
 
 func (p *parser) sameFile(name string) (test, error) {
@@ -241,15 +224,12 @@ func (p *parser) sameFile(name string) (test, error) {
 	if err := unix.Stat(name, &wanted); err != nil {
 		return nil, fmt.Errorf("cannot find %s: %w", name, err)
 	}
-	return func(f *tree.File) bool {
-		stat := p.stat(f)
-		return stat != nil && stat.Ino == wanted.Ino && stat.Dev == wanted.Dev
-	}, nil
+	return p.onStat(func(stat *unix.Stat_t) bool { return stat.Ino == wanted.Ino && stat.Dev == wanted.Dev }), nil
 }
 
 func (p *parser) fileSystem(name string) (test, error) {
 	types, err := typesByDevice()
-	return func(f *tree.File) bool { stat := p.stat(f); return stat != nil && types[stat.Dev] == name }, err
+	return p.onStat(func(stat *unix.Stat_t) bool { return types[stat.Dev] == name }), err
 }
 
 func typesByDevice() (map[uint64]string, error) {

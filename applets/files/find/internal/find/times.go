@@ -9,7 +9,6 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/corebox-os/corebox/pkg/base/date"
-	"github.com/corebox-os/corebox/pkg/tools/tree"
 )
 
 type stamp func(*unix.Stat_t) time.Time
@@ -19,28 +18,21 @@ func changed(s *unix.Stat_t) time.Time  { return time.Unix(s.Ctim.Unix()) }
 func modified(s *unix.Stat_t) time.Time { return time.Unix(s.Mtim.Unix()) }
 
 func stampOf(letter byte) (stamp, bool) {
-	switch letter {
-	case 'a':
-		return accessed, true
-	case 'c':
-		return changed, true
-	case 'm':
-		return modified, true
-	}
-	return nil, false
+	of, ok := map[byte]stamp{'a': accessed, 'c': changed, 'm': modified}[letter]
+	return of, ok
 }
 
 const day = 24 * time.Hour
 
 // age counts whole days: what is 47 hours old is 1 day old.
-func (p *parser) age(of stamp, unit time.Duration) func(*tree.File) (int64, bool) {
-	return p.field(func(s *unix.Stat_t) int64 {
+func (p *parser) age(of stamp, unit time.Duration) func(*unix.Stat_t) int64 {
+	return func(s *unix.Stat_t) int64 {
 		old := p.Now.Sub(of(s))
 		if old < 0 {
 			return int64(old/unit) - 1
 		}
 		return int64(old / unit)
-	})
+	}
 }
 
 // minutes compares to the second: +5 is more than 5 minutes ago, 5 is the fifth minute.
@@ -51,11 +43,7 @@ func (p *parser) minutes(of stamp) func(string) (test, error) {
 			return nil, fmt.Errorf("%q is not a number of minutes", word)
 		}
 		limit := time.Duration(n * float64(time.Minute))
-		return func(f *tree.File) bool {
-			stat := p.stat(f)
-			if stat == nil {
-				return false
-			}
+		return p.onStat(func(stat *unix.Stat_t) bool {
 			switch old := p.Now.Sub(of(stat)); word[0] {
 			case '+':
 				return old > limit
@@ -64,7 +52,7 @@ func (p *parser) minutes(of stamp) func(string) (test, error) {
 			default:
 				return old < limit && old >= limit-time.Minute
 			}
-		}, nil
+		}), nil
 	}
 }
 
@@ -90,5 +78,5 @@ func (p *parser) newer(x, y byte) (test, error) {
 		}
 		limit = against(&stat)
 	}
-	return func(f *tree.File) bool { stat := p.stat(f); return stat != nil && of(stat).After(limit) }, err
+	return p.onStat(func(stat *unix.Stat_t) bool { return of(stat).After(limit) }), err
 }

@@ -34,20 +34,12 @@ func WriteLookup(w io.Writer, records []dns.RR) {
 
 func property(t uint16) string {
 	switch t {
-	case dns.TypeCNAME:
-		return "canonical name"
-	case dns.TypeMX:
-		return "mail exchanger"
-	case dns.TypeNS:
-		return "nameserver"
-	case dns.TypePTR:
-		return "name"
-	case dns.TypeSRV:
-		return "service"
-	case dns.TypeTXT:
-		return "text"
 	case dns.TypeAFSDB, dns.TypeDNAME, dns.TypeHINFO, dns.TypeNAPTR, dns.TypeRP:
 		return strings.ToLower(typeName(t))
 	}
-	return fmt.Sprintf("rdata_%d", t)
+	names := map[uint16]string{
+		dns.TypeCNAME: "canonical name", dns.TypeMX: "mail exchanger", dns.TypeNS: "nameserver",
+		dns.TypePTR: "name", dns.TypeSRV: "service", dns.TypeTXT: "text",
+	}
+	return cmp.Or(names[t], fmt.Sprintf("rdata_%d", t))
 }

@@ -11,9 +11,9 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"slices"
 	"sync"
 
+	"github.com/corebox-os/corebox/pkg/base/lists"
 	"github.com/corebox-os/corebox/pkg/base/mountinfo"
 )
 
@@ -96,12 +96,10 @@ func (a *Agent) answer(text []byte) []byte {
 }
 
 func (a *Agent) execute(r request) (command, response) {
-	all := a.commands()
-	i := slices.IndexFunc(all, func(c command) bool { return c.name == r.Execute })
-	if i < 0 {
+	c, found := lists.Find(a.commands(), func(c command) bool { return c.name == r.Execute })
+	if !found {
 		return command{}, failed(commandNotFound, fmt.Errorf("the command %.64q is not supported by corebox", r.Execute))
 	}
-	c := all[i]
 	if !c.whileFrozen && a.frozen() {
 		return c, failed(commandNotFound, fmt.Errorf("the command %s is disabled while the file systems are frozen", c.name))
 	}

@@ -3,6 +3,7 @@
 package column
 
 import (
+	"cmp"
 	"fmt"
 	"io"
 	"slices"
@@ -67,8 +68,7 @@ func (c Column) text(v *View, p *proc.Process) string {
 // Compare orders two processes by a column.
 func (c Column) Compare(v *View, a, b *proc.Process) int {
 	if c.Number != nil {
-		x, y := c.Number(v, a), c.Number(v, b)
-		return int(min(max(x-y, -1), 1))
+		return cmp.Compare(c.Number(v, a), c.Number(v, b))
 	}
 	return strings.Compare(c.Text(v, a), c.Text(v, b))
 }
@@ -76,10 +76,8 @@ func (c Column) Compare(v *View, a, b *proc.Process) int {
 // Find returns the column with a name.
 func Find(name string) (Column, error) {
 	for _, c := range all() {
-		for known := range strings.FieldsSeq(c.Names) {
-			if known == name {
-				return c, nil
-			}
+		if slices.Contains(strings.Fields(c.Names), name) {
+			return c, nil
 		}
 	}
 	return Column{}, fmt.Errorf("unknown column %s; choose from: %s", name, strings.Join(names(), " "))

@@ -98,7 +98,9 @@ func (e *Editor) typeRune(r rune, over bool) {
 	var text []string
 	switch r {
 	case terminal.Backspace:
-		e.backspace()
+		if to, ok := e.step(here, false); ok {
+			e.cut(to, here)
+		}
 		return
 	case terminal.Ctrl('w'):
 		if to := e.word(here, 'b', false); to.row == here.row {
@@ -125,20 +127,8 @@ func (e *Editor) typeRune(r rune, over bool) {
 	e.row, e.col = end.row, end.col
 }
 
-func (e *Editor) backspace() {
-	here := place{e.row, e.col}
-	switch {
-	case e.col > 0:
-		e.cut(e.previous(here), here)
-	case e.row > 0:
-		e.cut(place{e.row - 1, len(e.lines.at(e.row - 1))}, here)
-	}
-}
-
-// commandLine reads what follows : / or ? up to Enter. ok is false when it was given up.
-func (e *Editor) commandLine(kind rune) (string, bool) { return e.commandLineWith(kind, "") }
-
-func (e *Editor) commandLineWith(kind rune, text string) (string, bool) {
+// commandLine reads what follows : / or ? up to Enter, beginning with text. ok is false when it was given up.
+func (e *Editor) commandLine(kind rune, text string) (string, bool) {
 	e.typing = []rune(string(kind) + text)
 	defer func() { e.typing = nil }()
 	for {

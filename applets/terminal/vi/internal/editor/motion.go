@@ -77,7 +77,7 @@ func (e *Editor) motion(k terminal.Key, count int) (to place, s span, ok bool) {
 	case '{', '}':
 		return e.paragraph(k.Rune == '}', some), exclusive, true
 	case '/', '?':
-		pattern, typed := e.commandLine(k.Rune)
+		pattern, typed := e.commandLine(k.Rune, "")
 		if !typed || !e.setSearch(pattern, k.Rune == '?') {
 			return to, s, false
 		}
@@ -109,13 +109,9 @@ func (e *Editor) lineMotion(r rune, count int) (to place, s span, ok bool) {
 	some, last := max(count, 1), e.lines.count()-1
 	row := e.row
 	switch r {
-	case 'j', terminal.Ctrl('n'), terminal.Ctrl('j'):
+	case 'j', terminal.Ctrl('n'), terminal.Ctrl('j'), '+', terminal.Enter:
 		row += some
-	case 'k', terminal.Ctrl('p'):
-		row -= some
-	case '+', terminal.Enter:
-		row += some
-	case '-':
+	case 'k', terminal.Ctrl('p'), '-':
 		row -= some
 	case 'G':
 		if row = last; count > 0 {
@@ -169,7 +165,7 @@ func opposite(kind rune) rune {
 // findCharacter is f, t, F and T, within the line.
 func (e *Editor) findCharacter(kind rune, count int) (place, span, bool) {
 	here := place{e.row, e.col}
-	to, found := here, here
+	to := here
 	forwards := unicode.IsLower(kind)
 	for range count {
 		for {
@@ -187,18 +183,17 @@ func (e *Editor) findCharacter(kind rune, count int) (place, span, bool) {
 				break
 			}
 		}
-		found = to
 	}
 	switch kind {
 	case 't':
-		found = e.previous(found)
+		to = e.previous(to)
 	case 'T':
-		found = e.next(found)
+		to = e.next(to)
 	}
 	if forwards {
-		return found, inclusive, true
+		return to, inclusive, true
 	}
-	return found, exclusive, true
+	return to, exclusive, true
 }
 
 // class tells blanks, words and the rest apart. For W, B and E there are only blanks and

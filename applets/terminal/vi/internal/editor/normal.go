@@ -1,6 +1,7 @@
 package editor
 
 import (
+	"cmp"
 	"slices"
 	"strings"
 	"unicode"
@@ -12,16 +13,14 @@ import (
 // normal runs the command that begins with a key.
 func (e *Editor) normal(k terminal.Key, count int, register rune) {
 	some := max(count, 1)
-	r := k.Rune
 	if k.Name == terminal.Delete {
 		k = terminal.Key{Name: terminal.Rune, Rune: 'x'}
-		r = 'x'
 	}
 	if k.Name != terminal.Rune || k.Alt {
 		e.goTo(k, count)
 		return
 	}
-	switch r {
+	switch r := k.Rune; r {
 	case 'd', 'c', 'y', '>', '<':
 		e.operator(r, count, register)
 	case 'x', 'X', 'D', 'C', 's', 'S', 'Y':
@@ -53,7 +52,7 @@ func (e *Editor) normal(k terminal.Key, count int, register rune) {
 	case 'm':
 		e.marks[e.key().Rune] = place{e.row, e.col}
 	case ':':
-		if line, ok := e.commandLine(':'); ok {
+		if line, ok := e.commandLine(':', ""); ok {
 			e.execute(line)
 		}
 	case 'Z':
@@ -141,9 +140,7 @@ func (e *Editor) operator(op rune, count int, register rune) {
 			to = place{to.row - 1, len(e.lines.at(to.row - 1))} // the last word of a line ends there
 		}
 	}
-	if to.row < from.row || to.row == from.row && to.col < from.col {
-		from, to = to, from
-	}
+	from, to = ordered(from, to)
 	switch {
 	case s == inclusive && to.col < len(e.lines.at(to.row)):
 		to = e.next(to)
@@ -281,10 +278,7 @@ func (e *Editor) replaceCharacters(k terminal.Key, count int) {
 		return
 	}
 	e.begin()
-	end := place{e.row, e.col}
-	for range count {
-		end = e.next(end)
-	}
+	end := e.ahead(count)
 	from := place{e.row, e.col}
 	e.cut(from, end)
 	if k.Rune == terminal.Enter {
@@ -312,12 +306,7 @@ func (e *Editor) swapCase(end place) {
 	if here == end {
 		return
 	}
-	swapped := strings.Map(func(r rune) rune {
-		if unicode.IsUpper(r) {
-			return unicode.ToLower(r)
-		}
-		return unicode.ToUpper(r)
-	}, e.line()[here.col:end.col])
+	swapped := strings.Map(opposite, e.line()[here.col:end.col])
 	e.cut(here, end)
 	e.col = e.insert(here, []string{swapped}).col
 	e.onCharacter()
@@ -373,7 +362,7 @@ func (e *Editor) selection(lines bool) {
 		case k.Is(':'):
 			e.marks['<'], e.marks['>'] = ordered(start, place{e.row, e.col})
 			e.from = nil
-			if line, ok := e.commandLineWith(':', "'<,'>"); ok {
+			if line, ok := e.commandLine(':', "'<,'>"); ok {
 				e.execute(line)
 			}
 			return
@@ -419,12 +408,7 @@ func (e *Editor) selected(op rune, from, to place) {
 		}
 		e.row, e.col = from.row, from.col
 	default:
-		if op == 'x' {
-			op = 'd'
-		}
-		if op == 's' {
-			op = 'c'
-		}
+		op = cmp.Or(map[rune]rune{'x': 'd', 's': 'c'}[op], op)
 		e.operate(op, from, to, e.wholeLines || op == '>' || op == '<', '"')
 	}
 }

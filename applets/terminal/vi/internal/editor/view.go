@@ -1,6 +1,7 @@
 package editor
 
 import (
+	"cmp"
 	"fmt"
 	"strings"
 	"unicode/utf8"
@@ -212,10 +213,7 @@ func (e *Editor) View() (lines []string, row, column int) {
 }
 
 func (e *Editor) status() string {
-	left, right := e.mode, fmt.Sprintf("%d,%d", e.row+1, utf8.RuneCountInString(e.line()[:e.col])+1)
-	if e.message != "" {
-		left = e.message
-	}
+	left, right := cmp.Or(e.message, e.mode), fmt.Sprintf("%d,%d", e.row+1, utf8.RuneCountInString(e.line()[:e.col])+1)
 	room := e.columns - len(right) - 2
 	left = left[:min(len(left), utf8.UTFMax*e.columns)]
 	for terminal.Columns(left) > room {
