@@ -100,14 +100,9 @@ func (l *lister) setColor(when string) error {
 }
 
 func (l *lister) setTimeStyle(style string) error {
-	format := ""
+	format, isNamed := map[string]string{"full-iso": "%F %T.%N %z", "long-iso": "%F %R", "iso": "%m-%d %R"}[style]
 	switch {
-	case style == "full-iso":
-		format = "%F %T.%N %z"
-	case style == "long-iso":
-		format = "%F %R"
-	case style == "iso":
-		format = "%m-%d %R"
+	case isNamed:
 	case style == "locale":
 		l.timeStyle = nil
 		return nil

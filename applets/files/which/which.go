@@ -2,6 +2,7 @@
 package which
 
 import (
+	"cmp"
 	"fmt"
 	"os"
 	"path/filepath"
@@ -33,10 +34,7 @@ func Main(c *cli.Call) error {
 		for _, dir := range dirs {
 			path := name
 			if !strings.Contains(name, "/") {
-				path = dir + "/" + name
-				if dir == "" {
-					path = "./" + name
-				}
+				path = cmp.Or(dir, ".") + "/" + name
 			}
 			if !runs(path) {
 				continue

@@ -13,9 +13,13 @@ import (
 )
 
 func (t *tool) neighbour(w *words) error {
+	changing := func(verb string, change func(*netlink.Neigh) error) func(*tool, *words) error {
+		return func(t *tool, w *words) error { return t.neighbourChange(w, verb, change) }
+	}
+	replace := changing("replace", netlink.NeighSet)
 	return t.run(w, "neighbour", []command{
-		{"add", (*tool).neighbourAdd}, {"change", (*tool).neighbourReplace}, {"chg", (*tool).neighbourReplace}, {"replace", (*tool).neighbourReplace},
-		{"delete", (*tool).neighbourDelete}, {"show", (*tool).neighbourShow}, {"list", (*tool).neighbourShow},
+		{"add", changing("add", netlink.NeighAdd)}, {"change", replace}, {"chg", replace}, {"replace", replace},
+		{"delete", changing("delete", netlink.NeighDel)}, {"show", (*tool).neighbourShow}, {"list", (*tool).neighbourShow},
 		{"lst", (*tool).neighbourShow}, {"flush", (*tool).neighbourFlush},
 	})
 }
@@ -159,18 +163,6 @@ func (t *tool) neighbourRecord(n neighbour, f neighbourFilter) *record {
 		r.set("state", states)
 	}
 	return r
-}
-
-func (t *tool) neighbourAdd(w *words) error {
-	return t.neighbourChange(w, "add", netlink.NeighAdd)
-}
-
-func (t *tool) neighbourReplace(w *words) error {
-	return t.neighbourChange(w, "replace", netlink.NeighSet)
-}
-
-func (t *tool) neighbourDelete(w *words) error {
-	return t.neighbourChange(w, "delete", netlink.NeighDel)
 }
 
 func (t *tool) neighbourChange(w *words, verb string, change func(*netlink.Neigh) error) error {

@@ -135,11 +135,10 @@ func (t *tool) request(u *url.URL, offset int64) (*http.Response, error) {
 
 // classify gives an error of a request its exit code, and says whether to try again.
 func (t *tool) classify(err error) (f *failure, retry bool) {
-	var certificate *tls.CertificateVerificationError
 	switch {
 	case errors.Is(err, errRedirects):
 		return &failure{err, exitServer}, false
-	case errors.As(err, &certificate):
+	case errors.As(err, new(*tls.CertificateVerificationError)):
 		return &failure{err, exitTLS}, false
 	case errors.Is(err, syscall.ECONNREFUSED):
 		return &failure{err, exitNetwork}, t.retryRefused

@@ -51,11 +51,9 @@ func Main(c *cli.Call) error {
 	if !wait {
 		return nil
 	}
-	var failed *exec.ExitError
-	if err := cmd.Wait(); errors.As(err, &failed) {
+	err = cmd.Wait()
+	if failed, ok := errors.AsType[*exec.ExitError](err); ok {
 		return cli.Exit(cli.ExitCode(failed.ProcessState))
-	} else if err != nil {
-		return err
 	}
-	return nil
+	return err
 }

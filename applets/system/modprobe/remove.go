@@ -113,8 +113,7 @@ func Lsmod(c *cli.Call) error {
 	}
 	fmt.Fprintln(c.Out, "Module                  Size  Used by")
 	for _, m := range all {
-		line := fmt.Sprintf("%-19s %8d  %d %s", m.Name, m.Size, m.Uses, strings.Join(m.Users, ","))
-		fmt.Fprintln(c.Out, line)
+		fmt.Fprintf(c.Out, "%-19s %8d  %d %s\n", m.Name, m.Size, m.Uses, strings.Join(m.Users, ","))
 	}
 	return nil
 }

@@ -76,8 +76,7 @@ func decodeAll(c *cli.Call, r io.Reader, ignore bool) error {
 		r = onlyBase64{r}
 	}
 	_, err := io.Copy(c.Out, base64.NewDecoder(base64.StdEncoding, bufio.NewReaderSize(r, 64<<10))) // it reads 1 KiB at a time
-	var corrupt base64.CorruptInputError
-	if errors.As(err, &corrupt) || errors.Is(err, io.ErrUnexpectedEOF) {
+	if errors.As(err, new(base64.CorruptInputError)) || errors.Is(err, io.ErrUnexpectedEOF) {
 		return errors.New("invalid base64")
 	}
 	return err

@@ -13,6 +13,7 @@ import (
 
 	"github.com/corebox-os/corebox/applets/text/jq/internal/jq"
 	"github.com/corebox-os/corebox/pkg/base/cli"
+	"github.com/corebox-os/corebox/pkg/base/lists"
 )
 
 type options struct {
@@ -104,10 +105,7 @@ func (o *options) setFilter(c *cli.Call, file string, operands []string) error {
 	if o.files = operands; len(operands) == 0 {
 		o.files = []string{"-"}
 	}
-	names := []string{}
-	for _, variable := range o.variables {
-		names = append(names, variable[1:])
-	}
+	names := lists.Map(o.variables, func(variable string) string { return variable[1:] })
 	o.order.Note(o.named, names)
 	o.order.Keep()
 	o.define("ARGS", map[string]any{"positional": o.positional, "named": o.named})

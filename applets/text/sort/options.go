@@ -1,6 +1,7 @@
 package sort
 
 import (
+	"cmp"
 	"fmt"
 	"strconv"
 	"strings"
@@ -87,20 +88,12 @@ func add(rules *order.Rules, letter byte, start bool) error {
 		rules.Dictionary = true
 	case 'f':
 		rules.Fold = true
-	case 'g':
-		rules.Kind = order.Float
-	case 'h':
-		rules.Kind = order.Size
+	case 'g', 'h', 'M', 'n', 'V':
+		rules.Kind = map[byte]order.Kind{'g': order.Float, 'h': order.Size, 'M': order.Month, 'n': order.Number, 'V': order.Version}[letter]
 	case 'i':
 		rules.Printable = true
-	case 'M':
-		rules.Kind = order.Month
-	case 'n':
-		rules.Kind = order.Number
 	case 'r':
 		rules.Reverse = true
-	case 'V':
-		rules.Kind = order.Version
 	default:
 		return fmt.Errorf("unknown ordering option %c", letter)
 	}
@@ -113,9 +106,7 @@ func parseKey(text string) (key order.Key, err error) {
 	if key.Field, key.Char, err = position(start, &key.Rules, true); err != nil {
 		return key, err
 	}
-	if key.Char == 0 {
-		key.Char = 1
-	}
+	key.Char = cmp.Or(key.Char, 1)
 	if hasEnd {
 		key.EndField, key.EndChar, err = position(end, &key.Rules, false)
 	}

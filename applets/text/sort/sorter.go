@@ -7,6 +7,7 @@ import (
 	"os"
 
 	"github.com/corebox-os/corebox/pkg/base/cli"
+	"github.com/corebox-os/corebox/pkg/base/lists"
 )
 
 const (
@@ -140,10 +141,7 @@ func (s *sorter) merge(w *bufio.Writer, runs []*run) error {
 		}
 		return nil
 	}
-	var sources []func() ([]byte, error)
-	for _, r := range runs {
-		sources = append(sources, r.lines(s.end))
-	}
+	sources := lists.Map(runs, func(r *run) func() ([]byte, error) { return r.lines(s.end) })
 	sources = append(sources, func() ([]byte, error) {
 		if len(lines) == 0 {
 			return nil, io.EOF

@@ -3,6 +3,7 @@ package find
 import (
 	"fmt"
 	"os"
+	"path/filepath"
 	"slices"
 	"strconv"
 	"strings"
@@ -19,13 +20,7 @@ import (
 
 func path(f *tree.File) string { return f.Path }
 
-func name(f *tree.File) string {
-	short := strings.TrimRight(f.Path, "/")
-	if short == "" {
-		return "/"
-	}
-	return short[strings.LastIndexByte(short, '/')+1:]
-}
+func name(f *tree.File) string { return filepath.Base(f.Path) }
 
 // target is where a symlink points; no pattern matches a file that is none.
 func target(f *tree.File) string {

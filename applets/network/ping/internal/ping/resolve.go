@@ -28,11 +28,10 @@ func Resolve(ctx context.Context, network, name string) (netip.Addr, error) {
 	}
 	addrs, err := net.DefaultResolver.LookupNetIP(ctx, network, name)
 	var why *net.DNSError
-	var family *net.AddrError
 	switch {
 	case errors.As(err, &why):
 		return netip.Addr{}, errors.New(why.Err)
-	case errors.As(err, &family):
+	case errors.As(err, new(*net.AddrError)):
 		return netip.Addr{}, fmt.Errorf("it has no IPv%s address", network[2:])
 	case err != nil:
 		return netip.Addr{}, err

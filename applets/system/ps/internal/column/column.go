@@ -11,6 +11,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/corebox-os/corebox/pkg/base/lists"
 	"github.com/corebox-os/corebox/pkg/base/owner"
 	"github.com/corebox-os/corebox/pkg/base/proc"
 )
@@ -84,12 +85,7 @@ func Find(name string) (Column, error) {
 }
 
 func names() []string {
-	var names []string
-	for _, c := range all() {
-		name, _, _ := strings.Cut(c.Names, " ")
-		names = append(names, name)
-	}
-	return names
+	return lists.Map(all(), func(c Column) string { return strings.Fields(c.Names)[0] })
 }
 
 // Parse reads a list as after -o: "pid,user:12,comm=NAME".
