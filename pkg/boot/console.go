@@ -31,11 +31,7 @@ func openConsole() *console {
 
 // notice puts a text above the login prompt of every console.
 func (c *console) notice(name, text string) {
-	const dir = "/run/issue.d/"
-	err := os.MkdirAll(dir, 0o755)
-	if err == nil {
-		err = os.WriteFile(dir+name+".issue", []byte(strings.ReplaceAll(text, `\`, `\\`)+"\n\n"), 0o644)
-	}
+	err := writeFile("/run/issue.d/"+name+".issue", strings.ReplaceAll(text, `\`, `\\`)+"\n\n")
 	if err != nil {
 		c.say(problem, "cannot write the console message: %v", err)
 	}

@@ -1,10 +1,5 @@
 package boot
 
-import (
-	"os"
-	"path/filepath"
-)
-
 // openStore makes kvd listen on the network, as it does on a development image. kvd.service
 // reads /etc/corebox/kvd.env after this file, so the operator's settings win.
 func openStore() error {
@@ -12,8 +7,5 @@ func openStore() error {
 		path     = "/run/corebox/kvd.env"
 		settings = "KVD_LISTEN_CLIENT_URLS=http://0.0.0.0:2379\nKVD_ADVERTISE_CLIENT_URLS=http://localhost:2379\n"
 	)
-	if err := os.MkdirAll(filepath.Dir(path), 0o755); err != nil {
-		return err
-	}
-	return os.WriteFile(path, []byte(settings), 0o644)
+	return writeFile(path, settings)
 }

@@ -156,11 +156,7 @@ func (b *boot) mountUnsealed() error {
 
 // leave writes a file for the running system.
 func (b *boot) leave(path, text string) {
-	err := os.MkdirAll(filepath.Dir(path), 0o755)
-	if err == nil {
-		err = os.WriteFile(path, []byte(text), 0o644)
-	}
-	if err != nil {
+	if err := writeFile(path, text); err != nil {
 		b.say(problem, "%v", err)
 	}
 }

@@ -196,10 +196,7 @@ func (l *liveBoot) mountVar() error {
 	l.stateless = true
 	l.leaseByMAC()
 	l.notice("10-live", live.Notice)
-	if err := os.MkdirAll("/run/motd.d", 0o755); err != nil {
-		return err
-	}
-	if err := os.WriteFile("/run/motd.d/10-live", []byte(live.Notice+"\n"), 0o644); err != nil {
+	if err := writeFile("/run/motd.d/10-live", live.Notice+"\n"); err != nil {
 		return err
 	}
 	return mount("tmpfs", varDir, "tmpfs", unix.MS_NOSUID|unix.MS_NODEV, "mode=0755,size=50%")

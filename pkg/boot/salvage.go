@@ -129,11 +129,7 @@ func (s salvage) copyPorts() error {
 
 // importFile puts a file into the /etc of this boot.
 func (s salvage) importFile(name string, text []byte) error {
-	file := filepath.Join(s.to, importsDir, name)
-	if err := os.MkdirAll(filepath.Dir(file), 0o755); err != nil {
-		return err
-	}
-	return os.WriteFile(file, text, 0o644)
+	return writeFile(filepath.Join(s.to, importsDir, name), string(text))
 }
 
 // revokedKeys is revocation.ClusterFile below STATE. init is too small for that package.
@@ -247,3 +243,11 @@ func exists(path string) bool {
 }
 
 func isAbsent(err error) bool { return errors.Is(err, fs.ErrNotExist) || errors.Is(err, unix.ENOTDIR) }
+
+// writeFile writes a file that everybody may read, and creates its directory first.
+func writeFile(path, text string) error {
+	if err := os.MkdirAll(filepath.Dir(path), 0o755); err != nil {
+		return err
+	}
+	return os.WriteFile(path, []byte(text), 0o644)
+}

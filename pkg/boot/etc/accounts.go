@@ -8,6 +8,7 @@ import (
 	"strconv"
 
 	"github.com/corebox-os/corebox/pkg/base/account"
+	"github.com/corebox-os/corebox/pkg/base/atomicfile"
 )
 
 // mergeAccounts adds the image's system users and groups to the node's own account files.
@@ -50,5 +51,5 @@ func (s Store) mergeFile(defaults, name string) error {
 		}
 		own = append(own, entry)
 	}
-	return errors.Join(conflicts, update(path, own.String(), info.Mode()))
+	return errors.Join(conflicts, atomicfile.Update(path, []byte(own.String()), info.Mode()))
 }

@@ -59,11 +59,11 @@ func (s Store) Prepare(b Boot) (restored bool, problems []error) {
 	if last := s.slot(current); last != "" && last != b.Slot {
 		check("keep a copy of /etc for a fallback", s.save())
 	}
-	check("record the slot", update(s.path(current, "slot"), b.Slot, 0o600))
+	check("record the slot", atomicfile.Update(s.path(current, "slot"), []byte(b.Slot), 0o600))
 	check("repair /etc/localtime", s.repairLocaltime())
 	check("import into /etc", s.importTree(b.Imports))
 	check("add this version's system accounts", s.mergeAccounts(b.Defaults))
-	check("set the machine ID", update(filepath.Join(s.Upper(), "machine-id"), b.MachineID+"\n", 0o444))
+	check("set the machine ID", atomicfile.Update(filepath.Join(s.Upper(), "machine-id"), []byte(b.MachineID+"\n"), 0o444))
 	return restored, problems
 }
 
@@ -84,7 +84,7 @@ func (s Store) save() error {
 	if err := atomicfile.SyncAll(string(s)); err != nil {
 		return err
 	}
-	return update(s.path(previous, "slot"), s.slot(current), 0o600)
+	return atomicfile.Update(s.path(previous, "slot"), []byte(s.slot(current)), 0o600)
 }
 
 // restore returns to the previous generation if its slot boots again, or if an earlier
@@ -158,14 +158,6 @@ func (s Store) Changes() ([]Change, error) {
 		return err
 	})
 	return changes, err
-}
-
-// update writes a file unless it has that content already.
-func update(path, text string, mode fs.FileMode) error {
-	if old, err := os.ReadFile(path); err == nil && string(old) == text {
-		return nil
-	}
-	return atomicfile.Write(path, []byte(text), mode)
 }
 
 func (s Store) create() error {
