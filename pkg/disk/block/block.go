@@ -13,6 +13,7 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/corebox-os/corebox/pkg/base/lists"
 	"github.com/corebox-os/corebox/pkg/disk/blkid"
 )
 
@@ -71,9 +72,7 @@ func (s System) device(name, dir string) Device {
 	d.Model, d.Serial = read("device/model"), cmp.Or(read("serial"), read("device/serial"), scsiSerial(dir))
 	d.Partition, _ = strconv.Atoi(read("partition"))
 	if slaves, err := os.ReadDir(filepath.Join(dir, "slaves")); err == nil {
-		for _, slave := range slaves {
-			d.Parents = append(d.Parents, slave.Name())
-		}
+		d.Parents = lists.Map(slaves, fs.DirEntry.Name)
 	}
 	if d.Partition > 0 {
 		if real, err := filepath.EvalSymlinks(dir); err == nil {
@@ -135,12 +134,7 @@ func (d Device) Entry(all []Device) (blkid.Partition, error) {
 	if err != nil {
 		return blkid.Partition{}, err
 	}
-	for _, p := range table.Partitions {
-		if p.Number == d.Partition {
-			return p, nil
-		}
-	}
-	return blkid.Partition{}, nil
+	return lists.First(table.Partitions, func(p blkid.Partition) bool { return p.Number == d.Partition }), nil
 }
 
 // Find returns the path of the device that has a tag: LABEL, UUID, PARTLABEL or PARTUUID.

@@ -40,25 +40,8 @@ func OpenCrypt(c Crypt) (string, error) {
 	if len(c.Name) >= unix.DM_NAME_LEN || len(uuid) >= unix.DM_UUID_LEN {
 		return "", fmt.Errorf("cannot create the device %s: its name is too long", c.Name)
 	}
-	f, err := os.OpenFile(control, os.O_RDWR, 0)
-	if err != nil {
-		return "", fmt.Errorf("cannot reach the device mapper: %w", err)
-	}
-	defer func() { _ = f.Close() }()
-	dev, err := callWithUUID(f, unix.DM_DEV_CREATE, c.Name, uuid, 0, nil)
-	if err != nil {
-		return "", fmt.Errorf("cannot create the device %s: %w", c.Name, err)
-	}
 	// The flag has the kernel erase its copies of the request.
-	_, err = call(f, unix.DM_TABLE_LOAD, c.Name, unix.DM_SECURE_DATA_FLAG, encodeTarget("crypt", c.Size/sector, c.table()))
-	if err == nil {
-		_, err = call(f, unix.DM_DEV_SUSPEND, c.Name, 0, nil) // without DM_SUSPEND_FLAG it resumes
-	}
-	if err != nil {
-		_, _ = call(f, unix.DM_DEV_REMOVE, c.Name, 0, nil) // the first error says more
-		return "", fmt.Errorf("cannot decrypt %s: %w", c.Device, err)
-	}
-	return fmt.Sprintf("/dev/dm-%d", unix.Minor(dev)), nil
+	return create(c.Name, uuid, unix.DM_SECURE_DATA_FLAG, encodeTarget("crypt", c.Size/sector, c.table()), "decrypt "+c.Device)
 }
 
 // cryptTable returns the line that OpenCrypt gave a device. It contains the KEY.

@@ -30,22 +30,28 @@ func OpenVerity(name, data, tree string, root verity.Hash) (string, error) {
 	if err != nil {
 		return "", err
 	}
+	target := encodeTarget("verity", s.Size/sector, verityTable(data, tree, root, s))
+	return create(name, "", unix.DM_READONLY_FLAG, target, "verify "+data+" with "+tree)
+}
+
+// create makes a device with one target, and returns its path. The flags are for loading the table.
+// If the kernel refuses the table, create removes the device, and the error names the purpose.
+func create(name, uuid string, flags uint32, target []byte, purpose string) (string, error) {
 	f, err := os.OpenFile(control, os.O_RDWR, 0)
 	if err != nil {
 		return "", fmt.Errorf("cannot reach the device mapper: %w", err)
 	}
 	defer f.Close()
-	dev, err := call(f, unix.DM_DEV_CREATE, name, unix.DM_READONLY_FLAG, nil)
+	dev, err := callWithUUID(f, unix.DM_DEV_CREATE, name, uuid, flags&unix.DM_READONLY_FLAG, nil)
 	if err != nil {
 		return "", fmt.Errorf("cannot create the device %s: %w", name, err)
 	}
-	target := encodeTarget("verity", s.Size/sector, verityTable(data, tree, root, s))
-	if _, err = call(f, unix.DM_TABLE_LOAD, name, unix.DM_READONLY_FLAG, target); err == nil {
+	if _, err = call(f, unix.DM_TABLE_LOAD, name, flags, target); err == nil {
 		_, err = call(f, unix.DM_DEV_SUSPEND, name, 0, nil) // without DM_SUSPEND_FLAG it resumes
 	}
 	if err != nil {
-		call(f, unix.DM_DEV_REMOVE, name, 0, nil)
-		return "", fmt.Errorf("cannot verify %s with %s: %w", data, tree, err)
+		_, _ = call(f, unix.DM_DEV_REMOVE, name, 0, nil) // the first error says more
+		return "", fmt.Errorf("cannot %s: %w", purpose, err)
 	}
 	return fmt.Sprintf("/dev/dm-%d", unix.Minor(dev)), nil
 }

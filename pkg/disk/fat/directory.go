@@ -7,6 +7,8 @@ import (
 	"path"
 	"slices"
 	"strings"
+
+	"github.com/corebox-os/corebox/pkg/base/lists"
 )
 
 const maxDirectory = 65536 * entry // bytes; the format's own limit
@@ -58,10 +60,8 @@ func (f *FS) Stat(name string) (Entry, error) {
 	if err != nil {
 		return Entry{}, err
 	}
-	for _, e := range entries {
-		if e.Is(path.Base(name)) {
-			return e, nil
-		}
+	if e, found := lists.Find(entries, func(e Entry) bool { return e.Is(path.Base(name)) }); found {
+		return e, nil
 	}
 	return Entry{}, fmt.Errorf("cannot open %s: %w", name, fs.ErrNotExist)
 }

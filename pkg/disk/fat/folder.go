@@ -8,6 +8,8 @@ import (
 	"strings"
 	"time"
 	"unicode/utf16"
+
+	"github.com/corebox-os/corebox/pkg/base/lists"
 )
 
 const (
@@ -110,11 +112,7 @@ func (n *node) clusters() int { return (n.size() + cluster - 1) / cluster }
 
 // all returns the node and all below it, each directory before its members.
 func (n *node) all() []*node {
-	nodes := []*node{n}
-	for _, m := range n.members {
-		nodes = append(nodes, m.all()...)
-	}
-	return nodes
+	return append([]*node{n}, lists.FlatMap(n.members, (*node).all)...)
 }
 
 // place gives the node the next clusters, in one piece.

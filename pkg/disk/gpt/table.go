@@ -76,16 +76,12 @@ func (t *Table) Size() int64 { return t.size }
 
 // Find returns the first partition with this ID.
 func (t *Table) Find(id GUID) (Partition, bool) {
-	return t.find(func(p Partition) bool { return p.ID == id })
+	return lists.Find(t.Partitions, func(p Partition) bool { return p.ID == id })
 }
 
 // FindType returns the first partition of this type.
 func (t *Table) FindType(kind GUID) (Partition, bool) {
-	return t.find(func(p Partition) bool { return p.Type == kind })
-}
-
-func (t *Table) find(match func(Partition) bool) (Partition, bool) {
-	return lists.Find(t.Partitions, match)
+	return lists.Find(t.Partitions, func(p Partition) bool { return p.Type == kind })
 }
 
 // Add places a partition of size bytes behind all others and numbers it; with size 0 it

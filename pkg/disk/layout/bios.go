@@ -46,10 +46,3 @@ func (d Disk) Files() ([]fat.File, error) {
 		{Path: esp.Folder + "/" + grub.StateName, Data: state.Encode()},
 	}), nil
 }
-
-func (d Disk) installGRUB(w Target) error {
-	if !d.BootsFromBIOS() {
-		return nil
-	}
-	return grub.Install(w, d.GRUB)
-}

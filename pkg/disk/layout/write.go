@@ -15,6 +15,7 @@ import (
 	"github.com/corebox-os/corebox/pkg/disk/ext4"
 	"github.com/corebox-os/corebox/pkg/disk/fat"
 	"github.com/corebox-os/corebox/pkg/disk/gpt"
+	"github.com/corebox-os/corebox/pkg/disk/grub"
 )
 
 // Epoch is the time of all files on the ESP.
@@ -87,8 +88,10 @@ func Write(w Target, d Disk) error {
 	if err := fat.Format(part{w, boot.Start}, volume, files); err != nil {
 		return fmt.Errorf("cannot write the ESP: %w", err)
 	}
-	if err := d.installGRUB(w); err != nil {
-		return err
+	if d.BootsFromBIOS() {
+		if err := grub.Install(w, d.GRUB); err != nil {
+			return err
+		}
 	}
 	if err := ext4.Claim(part{w, state.Start}); err != nil { // syncs all that was written so far
 		return fmt.Errorf("cannot erase STATE: %w", err)

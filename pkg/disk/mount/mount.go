@@ -10,6 +10,7 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
+	"slices"
 	"strconv"
 	"strings"
 
@@ -183,12 +184,7 @@ func needsNoDevice(kind string) bool {
 // names stay.
 func Resolve(source string) (string, error) {
 	tag, value, ok := strings.Cut(source, "=")
-	switch tag {
-	case "LABEL", "UUID", "PARTLABEL", "PARTUUID":
-	default:
-		ok = false
-	}
-	if !ok {
+	if !ok || !slices.Contains([]string{"LABEL", "UUID", "PARTLABEL", "PARTUUID"}, tag) {
 		return source, nil
 	}
 	path, err := block.Host().Find(tag, strings.Trim(value, `"`))

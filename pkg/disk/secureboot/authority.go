@@ -5,6 +5,8 @@ import (
 	"encoding/asn1"
 	"io"
 	"slices"
+
+	"github.com/corebox-os/corebox/pkg/base/lists"
 )
 
 // Authority returns the entry of db with which the firmware would verify a program, or nil. It
@@ -46,12 +48,7 @@ func signedDigest(der []byte) []byte {
 
 // OwnAuthorities returns, in the form of Authority, the keys that Generate and Rotate have made.
 func (d Database) OwnAuthorities() (entries [][]byte) {
-	for _, e := range d {
-		if e.isOwn() {
-			entries = append(entries, e.signatureData())
-		}
-	}
-	return entries
+	return lists.Map(lists.Filter(d, entry.isOwn), entry.signatureData)
 }
 
 func (e entry) signatureData() []byte { return slices.Concat([]byte(e.owner), e.data) }
