@@ -49,9 +49,7 @@ func TestComesBack(t *testing.T) {
 			txn.Delete([]byte("1"), []byte("2"))
 		}
 		for _, v := range txn.Commit() {
-			if err := batch.PutVersion(v); err != nil {
-				t.Fatal(err)
-			}
+			batch.PutVersion(v)
 		}
 		if err := b.Commit(batch, uint64(i+1), 2); err != nil {
 			t.Fatal(err)
@@ -121,9 +119,7 @@ func TestDefragmentMeanwhile(t *testing.T) {
 		txn := store.Begin()
 		txn.Put(fmt.Append(nil, index%200), bytes.Repeat([]byte{byte(index)}, 40_000), 0)
 		for _, v := range txn.Commit() {
-			if err := batch.PutVersion(v); err != nil {
-				t.Fatal(err)
-			}
+			batch.PutVersion(v)
 		}
 		if err := b.Commit(batch, index, 1); err != nil {
 			t.Fatal(err)

@@ -20,7 +20,7 @@ func TestHashIsInTheOrderOfRevisions(t *testing.T) {
 		}
 		txn.Put([]byte("large"), make([]byte, 150_000), 0)
 		for _, v := range txn.Commit() {
-			require.NoError(t, c.batch.PutVersion(v))
+			c.batch.PutVersion(v)
 		}
 		c.flush()
 	}

@@ -260,9 +260,7 @@ func (r *remains) write(ctx context.Context, path string, versions []*mvcc.Versi
 		}
 	}
 	for _, v := range versions {
-		if err := batch.PutVersion(v); err != nil {
-			return err
-		}
+		batch.PutVersion(v)
 		size += v.Size()
 		if size < 16<<20 {
 			continue

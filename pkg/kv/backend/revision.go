@@ -22,10 +22,9 @@ func Revision(mod int64, sub int32, tombstone bool) []byte {
 }
 
 // PutVersion adds a version of a key to the batch.
-func (b *Batch) PutVersion(v *mvcc.Version) error {
+func (b *Batch) PutVersion(v *mvcc.Version) {
 	b.added, b.addedAt = append(b.added, v), append(b.addedAt, len(b.changes))
 	b.Put(Keys, Revision(v.Mod, v.Sub, v.Deleted()), nil)
-	return nil
 }
 
 // bytes is about what the batch adds to the file.

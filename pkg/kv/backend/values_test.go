@@ -54,7 +54,7 @@ func (c *cached) put(key string) *mvcc.Version {
 	txn := c.store.Begin()
 	txn.Put([]byte(key), valueAt(txn.Rev()), 0)
 	v := txn.Commit()[0]
-	c.check(c.batch.PutVersion(v))
+	c.batch.PutVersion(v)
 	return v
 }
 

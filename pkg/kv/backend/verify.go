@@ -85,10 +85,8 @@ func checkMeta(path string) error {
 		return err
 	}
 	defer func() { _ = file.Close() }() // it is only read
-	if _, err := pages.ReadMeta(file, os.Getpagesize()); err != nil {
-		return fmt.Errorf("%w: %w", ErrDamaged, err)
-	}
-	return nil
+	_, err = pages.ReadMeta(file, os.Getpagesize())
+	return asDamage(err)
 }
 
 // Verify is Check for the open file. Writers go on meanwhile.

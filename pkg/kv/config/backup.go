@@ -54,7 +54,7 @@ func (r *reader) checkBackup() error {
 	b := r.Backup
 	if b.URL == "" {
 		for _, name := range []string{"backup-recipients", "backup-interval", "backup-log-interval", "backup-retention"} {
-			if r.isGiven(name) {
+			if r.IsGiven(name) {
 				return fmt.Errorf("cannot use --%s without --backup-url", name)
 			}
 		}

@@ -22,7 +22,7 @@ func (r *reader) finish() error {
 		all := lists.Map(r.AdvertisePeer.Strings(), func(u string) string { return r.Name + "=" + u })
 		r.InitialCluster = strings.Join(all, ",")
 	}
-	if r.isGiven("listen-client-urls") && !r.isGiven("advertise-client-urls") && r.File == "" {
+	if r.IsGiven("listen-client-urls") && !r.IsGiven("advertise-client-urls") && r.File == "" {
 		return errors.New("cannot determine the client URLs to advertise: --advertise-client-urls is required when --listen-client-urls is set explicitly")
 	}
 	for name, on := range r.Gates {
@@ -58,12 +58,7 @@ type contradiction struct {
 
 func (r *reader) contradictions() []contradiction {
 	d, oneOf := r.Discovery, func(value string, all ...string) bool { return slices.Contains(all, value) }
-	sources := 0
-	for _, given := range []bool{r.InitialCluster != "", d.URL != "", len(d.Endpoints) > 0, d.Domain != ""} {
-		if given {
-			sources++
-		}
-	}
+	sources := lists.Count([]bool{r.InitialCluster != "", d.URL != "", len(d.Endpoints) > 0, d.Domain != ""}, func(given bool) bool { return given })
 	files := slices.DeleteFunc(slices.Clone(r.LogOutputs), func(o string) bool { return oneOf(o, "default", "stderr", "stdout", "systemd/journal") })
 	return []contradiction{
 		{r.Name == "", "--name must not be empty"},

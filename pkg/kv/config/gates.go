@@ -3,7 +3,6 @@ package config
 import (
 	"fmt"
 	"net"
-	"net/url"
 	"slices"
 	"strconv"
 	"strings"
@@ -66,11 +65,7 @@ func (c *Config) PeerSource() net.IP {
 	if !c.Gates["SetMemberLocalAddr"] {
 		return nil
 	}
-	for _, text := range c.AdvertisePeer.Strings() {
-		u, err := url.Parse(text)
-		if err != nil {
-			continue
-		}
+	for _, u := range c.AdvertisePeer {
 		if ip := net.ParseIP(u.Hostname()); ip != nil && !ip.IsLoopback() && !ip.IsUnspecified() {
 			return ip
 		}

@@ -5,6 +5,7 @@ import (
 	"flag"
 	"fmt"
 	"io"
+	"maps"
 	"strings"
 
 	"github.com/corebox-os/corebox/pkg/base/lists"
@@ -54,8 +55,6 @@ func (r *reader) find(name string) (Option, bool) {
 	return lists.Find(r.options, func(o Option) bool { return o.Name == name })
 }
 
-func (r *reader) isGiven(name string) bool { return r.IsGiven(name) }
-
 func (r *reader) warn(format string, args ...any) {
 	r.Warnings = append(r.Warnings, fmt.Sprintf(format, args...))
 }
@@ -65,7 +64,7 @@ func (r *reader) give(o Option, text string) error {
 	if err := o.Set(text); err != nil {
 		return err
 	}
-	if o.Moot != "" && !r.isGiven(o.Name) {
+	if o.Moot != "" && !r.IsGiven(o.Name) {
 		r.warn("--%s has no effect: %s", o.Name, o.Moot)
 	}
 	r.given[o.Name] = o
@@ -104,10 +103,7 @@ func (r *reader) arguments(args []string) error {
 
 // environment reads KVD_NAME and ETCD_NAME for all that were not given as arguments.
 func (r *reader) environment(variables []string) error {
-	arguments := map[string]bool{}
-	for name := range r.given {
-		arguments[name] = true
-	}
+	arguments := maps.Clone(r.given)
 	for _, prefix := range []string{"ETCD_", "KVD_"} { // the last one wins
 		for _, variable := range variables {
 			key, value, _ := strings.Cut(variable, "=")
@@ -120,7 +116,7 @@ func (r *reader) environment(variables []string) error {
 				r.warn("%s has no effect: there is no option --%s", key, name)
 				continue
 			}
-			if arguments[name] {
+			if _, isArgument := arguments[name]; isArgument {
 				return fmt.Errorf("cannot use both --%s and %s: unset one of them", name, key)
 			}
 			if err := r.give(o, value); err != nil {

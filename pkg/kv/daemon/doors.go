@@ -5,6 +5,7 @@ import (
 	"log"
 	"net/http"
 	"net/url"
+	"slices"
 	"time"
 
 	"github.com/sirupsen/logrus"
@@ -79,10 +80,8 @@ func (s *service) serveHTTP(doors []*door, handler http.Handler) *http.Server {
 }
 
 func (s *service) closeDoors() {
-	for _, doors := range [][]*door{s.clients, s.peers, s.monitors} {
-		for _, d := range doors {
-			d.Close()
-		}
+	for _, d := range slices.Concat(s.clients, s.peers, s.monitors) {
+		d.Close()
 	}
 }
 

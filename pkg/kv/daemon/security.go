@@ -4,8 +4,10 @@ import (
 	"errors"
 	"fmt"
 	"path/filepath"
+	"slices"
 	"time"
 
+	"github.com/corebox-os/corebox/pkg/base/lists"
 	"github.com/corebox-os/corebox/pkg/kv/config"
 	"github.com/corebox-os/corebox/pkg/kv/tlsfile"
 )
@@ -22,20 +24,14 @@ func (s *service) secure() (err error) {
 	if s.peer, err = s.keeper("peer", &c.Peer, c.ListenPeer); err != nil {
 		return err
 	}
-	for _, u := range append(c.ListenClient, c.ListenHTTP...) {
-		if isSecure(u) && s.client == nil {
-			return fmt.Errorf("cannot listen on %s: TLS key/cert (--cert-file, --key-file) must be provided", u)
-		}
+	if u, found := lists.Find(append(c.ListenClient, c.ListenHTTP...), isSecure); found && s.client == nil {
+		return fmt.Errorf("cannot listen on %s: TLS key/cert (--cert-file, --key-file) must be provided", u)
 	}
-	for _, u := range c.ListenMetrics {
-		if isSecure(u) && s.client == nil {
-			return errors.New("client TLS key/cert (--cert-file, --key-file) must be provided for metrics secure url")
-		}
+	if slices.ContainsFunc(c.ListenMetrics, isSecure) && s.client == nil {
+		return errors.New("client TLS key/cert (--cert-file, --key-file) must be provided for metrics secure url")
 	}
-	for _, u := range c.ListenPeer {
-		if isSecure(u) && s.peer == nil {
-			return fmt.Errorf("cannot listen on %s: --peer-cert-file and --peer-key-file must be provided", u)
-		}
+	if u, found := lists.Find(c.ListenPeer, isSecure); found && s.peer == nil {
+		return fmt.Errorf("cannot listen on %s: --peer-cert-file and --peer-key-file must be provided", u)
 	}
 	return nil
 }

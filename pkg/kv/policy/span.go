@@ -11,15 +11,7 @@ type span struct{ from, to string }
 
 func single(key string) span { return span{key, key + "\x00"} }
 
-func prefix(p string) span {
-	for end := []byte(p); len(end) > 0; end = end[:len(end)-1] {
-		if last := &end[len(end)-1]; *last != 0xff {
-			*last++
-			return span{p, string(end)}
-		}
-	}
-	return span{from: p}
-}
+func prefix(p string) span { return span{p, string(tree.PrefixEnd(p))} }
 
 // spanOf takes a range as etcd writes it.
 func spanOf(key, end []byte) span {

@@ -38,10 +38,7 @@ func Follow(ctx context.Context, client *clientv3.Client, key string) (stop func
 	ctx, cancel := context.WithCancel(ctx)
 	var following sync.WaitGroup
 	following.Go(func() {
-		for {
-			if !clock.Sleep(ctx, interval) {
-				return
-			}
+		for clock.Sleep(ctx, interval) {
 			next := ready(ctx, client, all, key)
 			overridden := !slices.Equal(client.Endpoints(), chosen)
 			if overridden || ctx.Err() != nil {

@@ -13,6 +13,7 @@ import (
 	"google.golang.org/grpc/status"
 
 	"github.com/corebox-os/corebox/pkg/kv/internal/mvcc"
+	"github.com/corebox-os/corebox/pkg/kv/internal/tree"
 	"github.com/corebox-os/corebox/pkg/kv/v2store"
 )
 
@@ -35,7 +36,7 @@ type Uses []Use
 // Load returns the limits that a store holds.
 func Load(view *mvcc.View) Uses {
 	var all Uses
-	for v := range view.Range([]byte(Space), end(Space), 0) { // the newest revision can always be read
+	for v := range view.Range([]byte(Space), tree.PrefixEnd(Space), 0) { // the newest revision can always be read
 		all = all.set(view, v)
 	}
 	return all
@@ -114,20 +115,9 @@ func (all Uses) set(view *mvcc.View, v *mvcc.Version) Uses {
 		return all
 	}
 	for _, space := range []string{"", v2store.Directories} {
-		for one := range view.Range([]byte(space+u.Prefix), end(space+u.Prefix), 0) {
+		for one := range view.Range([]byte(space+u.Prefix), tree.PrefixEnd(space+u.Prefix), 0) {
 			u.Used.add(one, 1)
 		}
 	}
 	return slices.Insert(all, i, u)
-}
-
-// end returns the first key behind all that begin with a prefix, nil when there is none.
-func end(prefix string) []byte {
-	key := []byte(prefix)
-	for i := len(key) - 1; i >= 0; i-- {
-		if key[i]++; key[i] != 0 {
-			return key[:i+1]
-		}
-	}
-	return nil
 }

@@ -13,6 +13,7 @@ import (
 	"go.uber.org/zap"
 	"google.golang.org/grpc/grpclog"
 
+	"github.com/corebox-os/corebox/pkg/base/lists"
 	"github.com/corebox-os/corebox/pkg/kv/exitcode"
 )
 
@@ -47,9 +48,7 @@ func (o *Options) Spec() (*clientv3.ConfigSpec, error) {
 		return nil, err
 	}
 	if len(endpoints) == 0 {
-		for _, endpoint := range o.Endpoints {
-			endpoints = append(endpoints, strings.TrimSpace(endpoint))
-		}
+		endpoints = lists.Map(o.Endpoints, strings.TrimSpace)
 	}
 	user, err := o.user()
 	if err != nil {

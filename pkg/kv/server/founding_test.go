@@ -81,7 +81,7 @@ func TestRestoredInPart(t *testing.T) {
 		check(t, os.Mkdir(config.Dir, 0o700))
 		file, err := backend.Open(filepath.Join(config.Dir, "db"))
 		check(t, err)
-		check(t, batch.PutVersion(mvcc.NewVersion([]byte(name), nil, 2, 2, 0, 1, 0)))
+		batch.PutVersion(mvcc.NewVersion([]byte(name), nil, 2, 2, 0, 1, 0))
 		check(t, errors.Join(file.Commit(batch, 0, 0), file.Close(), Begin(config)))
 		g.start(config)
 	}

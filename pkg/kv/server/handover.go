@@ -8,6 +8,7 @@ import (
 	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
 
 	"github.com/corebox-os/corebox/pkg/base/clock"
+	"github.com/corebox-os/corebox/pkg/base/lists"
 	"github.com/corebox-os/corebox/pkg/kv/internal/cluster"
 	"github.com/corebox-os/corebox/pkg/kv/internal/peer"
 )
@@ -74,12 +75,10 @@ func (s *Server) yieldVote(ctx context.Context) error {
 func (s *Server) successor(ctx context.Context) uint64 {
 	applied := s.Applied()
 	reports, _ := s.poll(ctx)
-	for _, id := range s.Cluster().Learners() {
-		if r := reports[id]; r.Fit() && r.Applied > 0 && r.Applied+maxBatch >= applied {
-			return id
-		}
-	}
-	return 0
+	return lists.First(s.Cluster().Learners(), func(id uint64) bool {
+		r := reports[id]
+		return r.Fit() && r.Applied > 0 && r.Applied+maxBatch >= applied
+	})
 }
 
 func (s *Server) swapVote(ctx context.Context, successor uint64) error {

@@ -206,9 +206,7 @@ func corrupt(t *testing.T, s *Server) {
 		t.Fatal(err)
 	}
 	batch := &backend.Batch{}
-	if err := batch.PutVersion(mvcc.NewVersion([]byte("key"), []byte("other"), 2, 2, 0, 1, 0)); err != nil {
-		t.Fatal(err)
-	}
+	batch.PutVersion(mvcc.NewVersion([]byte("key"), []byte("other"), 2, 2, 0, 1, 0))
 	index, term := s.backend.Index()
 	if err := s.backend.Commit(batch, index, term); err != nil {
 		t.Fatal(err)

@@ -12,6 +12,7 @@ import (
 	"google.golang.org/grpc/status"
 
 	"github.com/corebox-os/corebox/pkg/base/clock"
+	"github.com/corebox-os/corebox/pkg/base/lists"
 	"github.com/corebox-os/corebox/pkg/kv/internal/lease"
 )
 
@@ -81,9 +82,7 @@ func (s *Server) answerTimeToLive(ctx context.Context, r timeToLive) (*etcdserve
 		}
 		resp.ID, resp.TTL, resp.GrantedTTL = r.ID, left, found.TTL
 		if r.Keys {
-			for _, key := range s.Leases().Keys(r.ID) {
-				resp.Keys = append(resp.Keys, []byte(key))
-			}
+			resp.Keys = lists.Map(s.Leases().Keys(r.ID), func(key string) []byte { return []byte(key) })
 		}
 		return nil
 	})

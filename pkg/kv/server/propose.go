@@ -177,10 +177,8 @@ func (s *Server) expireLeases(now time.Time) {
 	if !s.replica.Leads() || slices.ContainsFunc(s.Alarms(), isCorrupt) { // the log would fill with refusals
 		return
 	}
-	for _, p := range s.revokes {
-		if len(p.result) == 0 {
-			return
-		}
+	if slices.ContainsFunc(s.revokes, func(p *proposal) bool { return len(p.result) == 0 }) {
+		return
 	}
 	s.revokes = s.revokes[:0]
 	for _, id := range s.machine().Leases.Expired(now, maxBatch) {

@@ -4,7 +4,8 @@ import (
 	"errors"
 	"os"
 	"slices"
-	"time"
+
+	"github.com/corebox-os/corebox/pkg/base/clock"
 
 	"go.etcd.io/etcd/api/v3/etcdserverpb"
 	"go.etcd.io/etcd/api/v3/membershippb"
@@ -30,10 +31,7 @@ func (s *Server) publish() {
 			break
 		}
 		if err := s.found(s.ctx); err != nil {
-			select { // its disk may be full
-			case <-time.After(s.config.Heartbeat):
-			case <-s.ctx.Done():
-			}
+			clock.Sleep(s.ctx, s.config.Heartbeat) // its disk may be full
 			continue
 		}
 		if err := s.becomeKnown(); err != nil {

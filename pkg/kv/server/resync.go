@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"maps"
 	"os"
 	"path/filepath"
 	"slices"
@@ -12,13 +11,16 @@ import (
 	"syscall"
 	"time"
 
+	"go.etcd.io/etcd/api/v3/etcdserverpb"
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
 	"github.com/corebox-os/corebox/pkg/base/atomicfile"
 	"github.com/corebox-os/corebox/pkg/base/clock"
 	"github.com/corebox-os/corebox/pkg/base/jsonfile"
+	"github.com/corebox-os/corebox/pkg/base/lists"
 	"github.com/corebox-os/corebox/pkg/kv/backend"
+	"github.com/corebox-os/corebox/pkg/kv/internal/cluster"
 	"github.com/corebox-os/corebox/pkg/kv/internal/wal"
 )
 
@@ -43,25 +45,17 @@ func (e *DamageError) Unwrap() error { return e.cause }
 
 // damageError adds where other members are, by all that is known.
 func (s *Server) damageError(cause error) *DamageError {
-	var urls []string
 	me := identity{Cluster: s.me.Cluster, Member: s.me.Member}
 	if machine := s.current.Load(); machine != nil {
-		for _, m := range machine.Cluster().Members {
-			urls = append(urls, m.PeerURLs...)
-		}
+		urls := lists.FlatMap(machine.Cluster().Members, (*etcdserverpb.Member).GetPeerURLs)
 		return &DamageError{cause: cause, peerURLs: s.othersAmong(urls, machine.Cluster().Member(s.ID()).GetPeerURLs()), me: me}
 	}
-	for _, m := range s.me.Peers {
-		urls = append(urls, m.PeerURLs...)
-	}
+	urls := lists.FlatMap(s.me.Peers, func(m cluster.Member) []string { return m.PeerURLs })
 	return &DamageError{cause: cause, peerURLs: s.othersAmong(append(urls, s.initialURLs()...), nil), me: me}
 }
 
 func (s *Server) initialURLs() (urls []string) {
-	for _, name := range slices.Sorted(maps.Keys(s.config.InitialCluster)) {
-		urls = append(urls, s.config.InitialCluster[name]...)
-	}
-	return urls
+	return slices.Concat(lists.InKeyOrder(s.config.InitialCluster)...)
 }
 
 func (s *Server) othersAmong(urls, formerlyOwn []string) []string {

@@ -50,10 +50,7 @@ func (s *Server) sendSnapshot(m *raftpb.Message) {
 
 func (s *Server) uploadSnapshot(ctx context.Context, m *raftpb.Message) (int64, error) {
 	// The receiver must find itself among the members that the file names.
-	if err := s.Sync(ctx); err != nil {
-		return 0, err
-	}
-	snapshot, err := s.backend.Snapshot()
+	snapshot, err := s.Snapshot(ctx)
 	if err != nil {
 		return 0, err
 	}

@@ -2,7 +2,8 @@ package server
 
 import (
 	"slices"
-	"time"
+
+	"github.com/corebox-os/corebox/pkg/base/clock"
 
 	"go.etcd.io/etcd/api/v3/etcdserverpb"
 	"golang.org/x/sys/unix"
@@ -48,12 +49,7 @@ func (s *Server) awaitSpace() (tryAgain bool) {
 	if !s.logFull.Swap(true) {
 		s.config.Log.Warn("the WAL's disk is full: this member waits for free space")
 	}
-	select {
-	case <-time.After(s.config.Heartbeat):
-		return true
-	case <-s.ctx.Done():
-		return false
-	}
+	return clock.Sleep(s.ctx, s.config.Heartbeat)
 }
 
 // hasSpaceForACopy reports whether the store's file could write all its pages anew.

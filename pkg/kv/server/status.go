@@ -26,9 +26,7 @@ func (s *Server) Status() Status {
 		Leader: s.Leader(), Term: s.raftTerm.Load(), Committed: s.committed.Load(), Applied: s.Applied(), Quota: s.config.Quota,
 	}
 	status.DBSize, status.DBInUse = s.backend.Size()
-	if me := s.Cluster().Member(s.ID()); me != nil {
-		status.IsLearner = me.IsLearner
-	}
+	status.IsLearner = s.Cluster().Member(s.ID()).GetIsLearner()
 	if status.Leader == 0 {
 		status.Errors = append(status.Errors, "etcdserver: no leader")
 	}

@@ -21,6 +21,7 @@ import (
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
+	"github.com/corebox-os/corebox/pkg/base/clock"
 	"github.com/corebox-os/corebox/pkg/kv/backend"
 	"github.com/corebox-os/corebox/pkg/kv/internal/peer"
 )
@@ -133,9 +134,7 @@ func (u *upload) send(size int) error {
 		if refused || u.offset == 0 || time.Now().After(giveUp) {
 			return err
 		}
-		select {
-		case <-time.After(u.server.config.Heartbeat):
-		case <-u.ctx.Done():
+		if !clock.Sleep(u.ctx, u.server.config.Heartbeat) {
 			return context.Cause(u.ctx)
 		}
 	}

@@ -10,6 +10,7 @@ import (
 
 	"filippo.io/age"
 
+	"github.com/corebox-os/corebox/pkg/base/lists"
 	"github.com/corebox-os/corebox/pkg/base/objects"
 	"github.com/corebox-os/corebox/pkg/kv/internal/backup"
 	"github.com/corebox-os/corebox/pkg/kv/internal/catalog"
@@ -85,10 +86,7 @@ func (b *Backups) List(ctx context.Context) ([]Range, error) {
 }
 
 func chainsOf(all []*catalog.History) (chains []*catalog.Chain) {
-	for _, h := range all {
-		chains = append(chains, h.Chains...)
-	}
-	return chains
+	return lists.FlatMap(all, func(h *catalog.History) []*catalog.Chain { return h.Chains })
 }
 
 // Stores returns one range for each store that has a point, from its first snapshot to its last write.

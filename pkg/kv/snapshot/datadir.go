@@ -8,6 +8,7 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
+	"slices"
 	"syscall"
 
 	"golang.org/x/sys/unix"
@@ -67,13 +68,8 @@ func (d *dataDir) claim() error {
 
 func (d *dataDir) checkEmpty() error {
 	files, err := os.ReadDir(d.path)
-	empty := err == nil
-	for _, file := range files {
-		if file.Name() != stagingName && file.Name() != "lost+found" {
-			empty = false
-		}
-	}
-	if !empty {
+	isContent := func(file fs.DirEntry) bool { return file.Name() != stagingName && file.Name() != "lost+found" }
+	if err != nil || slices.ContainsFunc(files, isContent) {
 		return fmt.Errorf("data-dir %q not empty or could not be read: stop kvd and move the directory's content away first", d.path)
 	}
 	return nil

@@ -40,7 +40,8 @@ func TestABumpDropsTheHistoryInParts(t *testing.T) {
 	for i := range int64(keys) {
 		old := mvcc.NewVersion(fmt.Append(nil, i), value, 2+2*i, 2+2*i, 0, 1, 0)
 		newest := mvcc.NewVersion(old.Key(), value, old.Create, old.Mod+1, 0, 2, 0)
-		err = errors.Join(err, batch.PutVersion(old), batch.PutVersion(newest))
+		batch.PutVersion(old)
+		batch.PutVersion(newest)
 	}
 	if err := errors.Join(err, file.Commit(batch, 1, 1), file.Close()); err != nil {
 		t.Fatal(err)

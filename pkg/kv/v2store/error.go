@@ -33,46 +33,32 @@ const (
 	IndexCleared      Code = 401
 )
 
+// messages has the text of each Code. It is an array so that it costs nothing at a start.
+var messages = [...]string{
+	KeyNotFound:       "Key not found",
+	CompareFailed:     "Compare failed",
+	NotFile:           "Not a file",
+	NotDir:            "Not a directory",
+	NodeExist:         "Key already exists",
+	RootReadOnly:      "Root is read only",
+	DirNotEmpty:       "Directory not empty",
+	Unauthorized:      "The request requires user authentication",
+	PrevValueRequired: "PrevValue is Required in POST form",
+	TTLNaN:            "The given TTL in POST form is not a number",
+	IndexNaN:          "The given index in POST form is not a number",
+	InvalidField:      "Invalid field",
+	InvalidForm:       "Invalid POST form",
+	RefreshValue:      "Value provided on refresh",
+	RefreshTTL:        "A TTL must be provided on refresh",
+	RaftInternal:      "Raft Internal Error",
+	LeaderElect:       "During Leader Election",
+	WatcherCleared:    "watcher is cleared due to etcd recovery",
+	IndexCleared:      "The event in requested index is outdated and cleared",
+}
+
 func (c Code) String() string {
-	switch c {
-	case KeyNotFound:
-		return "Key not found"
-	case CompareFailed:
-		return "Compare failed"
-	case NotFile:
-		return "Not a file"
-	case NotDir:
-		return "Not a directory"
-	case NodeExist:
-		return "Key already exists"
-	case RootReadOnly:
-		return "Root is read only"
-	case DirNotEmpty:
-		return "Directory not empty"
-	case Unauthorized:
-		return "The request requires user authentication"
-	case PrevValueRequired:
-		return "PrevValue is Required in POST form"
-	case TTLNaN:
-		return "The given TTL in POST form is not a number"
-	case IndexNaN:
-		return "The given index in POST form is not a number"
-	case InvalidField:
-		return "Invalid field"
-	case InvalidForm:
-		return "Invalid POST form"
-	case RefreshValue:
-		return "Value provided on refresh"
-	case RefreshTTL:
-		return "A TTL must be provided on refresh"
-	case RaftInternal:
-		return "Raft Internal Error"
-	case LeaderElect:
-		return "During Leader Election"
-	case WatcherCleared:
-		return "watcher is cleared due to etcd recovery"
-	case IndexCleared:
-		return "The event in requested index is outdated and cleared"
+	if c >= 0 && int(c) < len(messages) && messages[c] != "" {
+		return messages[c]
 	}
 	return fmt.Sprintf("error %d", int(c))
 }

@@ -9,6 +9,7 @@ import (
 	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
 	"google.golang.org/protobuf/proto"
 
+	"github.com/corebox-os/corebox/pkg/base/lists"
 	"github.com/corebox-os/corebox/pkg/kv/backend"
 )
 
@@ -23,11 +24,9 @@ func (m *Machine) alarm(r *etcdserverpb.AlarmRequest) (*etcdserverpb.AlarmRespon
 	i := slices.IndexFunc(m.Alarms(), func(a *etcdserverpb.AlarmMember) bool { return a.MemberID == r.MemberID && a.Alarm == r.Alarm })
 	switch r.Action {
 	case etcdserverpb.AlarmRequest_GET:
-		for _, alarm := range m.Alarms() {
-			if r.Alarm == etcdserverpb.AlarmType_NONE || r.Alarm == alarm.Alarm {
-				resp.Alarms = append(resp.Alarms, alarm)
-			}
-		}
+		resp.Alarms = lists.Filter(m.Alarms(), func(a *etcdserverpb.AlarmMember) bool {
+			return r.Alarm == etcdserverpb.AlarmType_NONE || r.Alarm == a.Alarm
+		})
 	case etcdserverpb.AlarmRequest_ACTIVATE:
 		if r.Alarm == etcdserverpb.AlarmType_NONE {
 			break

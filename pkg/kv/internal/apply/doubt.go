@@ -92,9 +92,7 @@ func (m *Machine) ApplyInDoubt(r *etcdserverpb.InternalRaftRequest, now time.Tim
 	}
 	for _, v := range txn.Commit() {
 		_ = m.Leases.Attach(string(v.Key()), 0) // only a lease that is missing fails it
-		if err := m.batch.PutVersion(v); err != nil {
-			return err
-		}
+		m.batch.PutVersion(v)
 	}
 	return nil
 }

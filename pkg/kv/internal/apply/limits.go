@@ -11,6 +11,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/corebox-os/corebox/pkg/kv/internal/auth"
+	"github.com/corebox-os/corebox/pkg/kv/internal/tree"
 	"github.com/corebox-os/corebox/pkg/kv/quota"
 	"github.com/corebox-os/corebox/pkg/kv/v2store"
 )
@@ -118,9 +119,7 @@ func (c *writeCheck) quota(key []byte) error {
 	if old, _ := view.Get(key, 0); old != nil { // the newest revision is always readable
 		return nil
 	}
-	end := []byte(quota.Space)
-	end[len(end)-1]++
-	existing, _ := view.Count([]byte(quota.Space), end, 0)
+	existing, _ := view.Count([]byte(quota.Space), tree.PrefixEnd(quota.Space), 0)
 	c.newQuotas++
 	return exceeds("the number of prefix quotas", existing+c.newQuotas, maxQuotas)
 }

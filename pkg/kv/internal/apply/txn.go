@@ -35,9 +35,7 @@ func (m *Machine) commit(txn *mvcc.Txn) error {
 		if old := v.Prev(); old != nil {
 			m.release(old.Lease)
 		}
-		if err := m.batch.PutVersion(v); err != nil {
-			return err
-		}
+		m.batch.PutVersion(v)
 	}
 	return nil
 }

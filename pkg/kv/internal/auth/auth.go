@@ -91,18 +91,14 @@ func (v *View) Role(name string) *authpb.Role {
 }
 
 // Users returns the names of all users, sorted.
-func (v *View) Users() []string {
-	names := make([]string, 0, v.users.Len())
-	for it := range v.users.All(nil, nil) {
-		names = append(names, string(it.Key))
-	}
-	return names
-}
+func (v *View) Users() []string { return keysOf(v.users) }
 
 // Roles returns the names of all roles, sorted.
-func (v *View) Roles() []string {
-	names := make([]string, 0, v.roles.Len())
-	for it := range v.roles.All(nil, nil) {
+func (v *View) Roles() []string { return keysOf(v.roles) }
+
+func keysOf[V *account | *authpb.Role](t tree.Tree[V]) []string {
+	names := make([]string, 0, t.Len())
+	for it := range t.All(nil, nil) {
 		names = append(names, string(it.Key))
 	}
 	return names

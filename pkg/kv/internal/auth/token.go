@@ -76,10 +76,8 @@ func (s *Store) endOldTokens(old *View) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	view := s.View()
-	for name, t := range s.byToken {
+	maps.DeleteFunc(s.byToken, func(_ string, t *token) bool {
 		user := view.User(t.user)
-		if !view.Enabled || user == nil || !bytes.Equal(user.Password, old.User(t.user).GetPassword()) {
-			delete(s.byToken, name)
-		}
-	}
+		return !view.Enabled || user == nil || !bytes.Equal(user.Password, old.User(t.user).GetPassword())
+	})
 }

@@ -11,6 +11,9 @@ import (
 	"sync"
 	"time"
 
+	"filippo.io/age"
+
+	"github.com/corebox-os/corebox/pkg/base/lists"
 	"github.com/corebox-os/corebox/pkg/kv/internal/catalog"
 	"github.com/corebox-os/corebox/pkg/kv/internal/tail"
 )
@@ -180,10 +183,7 @@ func (s *Shipper) keysMark(store uint64) uint64 {
 	if !s.encrypts() {
 		return 0
 	}
-	var keys []string
-	for _, recipient := range s.config.Recipients {
-		keys = append(keys, fmt.Sprint(recipient)) // its public key
-	}
+	keys := lists.Map(s.config.Recipients, func(r age.Recipient) string { return fmt.Sprint(r) }) // its public key
 	slices.Sort(keys)
 	sum := sha256.Sum256(fmt.Append(nil, store, slices.Compact(keys)))
 	return binary.BigEndian.Uint64(sum[:]) | 1

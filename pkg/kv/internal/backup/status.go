@@ -129,9 +129,7 @@ func (s *Shipper) Status() Status {
 			status.Lag = max(status.Lag, time.Since(since))
 		}
 	}
-	for _, problem := range h.problems {
-		status.Problem = cmp.Or(status.Problem, problem)
-	}
+	status.Problem = cmp.Or(h.problems[:]...)
 	if late := max(6*s.config.LogInterval, time.Second); status.Problem == "" && status.Lag > late {
 		status.Problem = "it is " + status.Lag.Round(time.Second).String() + " behind"
 	}

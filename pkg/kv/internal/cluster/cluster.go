@@ -6,6 +6,7 @@
 package cluster
 
 import (
+	"cmp"
 	"slices"
 
 	"go.etcd.io/etcd/api/v3/etcdserverpb"
@@ -46,15 +47,7 @@ func New(members []Member) *Cluster {
 	return c
 }
 
-func byID(a, b *etcdserverpb.Member) int {
-	switch {
-	case a.ID < b.ID:
-		return -1
-	case a.ID > b.ID:
-		return 1
-	}
-	return 0
-}
+func byID(a, b *etcdserverpb.Member) int { return cmp.Compare(a.ID, b.ID) }
 
 // Member returns the member with the id, or nil.
 func (c *Cluster) Member(id uint64) *etcdserverpb.Member {

@@ -8,6 +8,7 @@ import (
 	"crypto/rand"
 	"crypto/sha256"
 	"crypto/tls"
+	"crypto/x509"
 	"encoding/base64"
 	"errors"
 	"fmt"
@@ -25,6 +26,7 @@ import (
 	"google.golang.org/grpc/metadata"
 	"google.golang.org/grpc/peer"
 
+	"github.com/corebox-os/corebox/pkg/base/lists"
 	"github.com/corebox-os/corebox/pkg/kv/internal/auth"
 	"github.com/corebox-os/corebox/pkg/kv/server"
 )
@@ -132,10 +134,7 @@ func (a *Authority) names(state *tls.ConnectionState) (names []string) {
 	if !a.config.Certificates || state == nil || len(state.VerifiedChains) == 0 {
 		return nil
 	}
-	for _, certificate := range state.VerifiedChains[0] {
-		names = append(names, certificate.Subject.CommonName)
-	}
-	return names
+	return lists.Map(state.VerifiedChains[0], func(c *x509.Certificate) string { return c.Subject.CommonName })
 }
 
 func (a *Authority) owner(ctx context.Context, token string) (auth.Caller, error) {

@@ -211,3 +211,14 @@ func Bounds(key, end []byte) (from, to []byte) {
 	}
 	return key, end
 }
+
+// PrefixEnd returns the first key after all that begin with prefix, or nil if there is none.
+func PrefixEnd(prefix string) []byte {
+	key := []byte(prefix)
+	for i := len(key) - 1; i >= 0; i-- {
+		if key[i]++; key[i] != 0 {
+			return key[:i+1]
+		}
+	}
+	return nil
+}

@@ -3,6 +3,7 @@ package v2api
 import (
 	"errors"
 	"net/http"
+	"slices"
 
 	"go.etcd.io/etcd/api/v3/etcdserverpb"
 	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
@@ -48,15 +49,11 @@ func (a *api) mayRead(r *http.Request, path string, below bool) error {
 
 // refused says whether err is that the caller may not, or is not who he says.
 func refused(err error) bool {
-	for _, refusal := range []error{
+	refusals := []error{
 		rpctypes.ErrGRPCPermissionDenied, rpctypes.ErrGRPCUserEmpty, rpctypes.ErrGRPCAuthFailed, rpctypes.ErrGRPCAuthOldRevision,
 		rpctypes.ErrGRPCUserNotFound, auth.ErrNoPassword,
-	} {
-		if errors.Is(err, refusal) {
-			return true
-		}
 	}
-	return false
+	return slices.ContainsFunc(refusals, func(refusal error) bool { return errors.Is(err, refusal) })
 }
 
 // admin lets only those through that may change the members.

@@ -2,7 +2,6 @@ package v2api
 
 import (
 	"context"
-	"encoding/json"
 	"errors"
 	"net/http"
 	"strconv"
@@ -72,7 +71,7 @@ func (a *api) read(ctx context.Context, w http.ResponseWriter, r *http.Request, 
 	}
 	view = policy.Of(r.Context()).View(view, []byte(request.path), []byte(request.path+"0")) // '0' follows '/'
 	node, err := v2store.Get(view, request.path, request.dir || request.recursive)
-	a.counts.read(err)
+	a.counts.gets.add(err)
 	a.server.Measures().Ranges.Add(1)
 	if err := a.mayRead(r, request.path, node.Dir); err != nil {
 		return err
@@ -101,7 +100,7 @@ func (a *api) write(ctx context.Context, w http.ResponseWriter, r *http.Request,
 		return err
 	}
 	answer := response.(*v2store.Answer)
-	a.counts.wrote(request.write.Op, answer.Err)
+	a.counts.writes[request.write.Op].add(answer.Err)
 	if answer.Err != nil {
 		return answer.Err
 	}
@@ -150,8 +149,6 @@ func (a *api) fail(w http.ResponseWriter, err error) {
 			known.Code = v2store.Unauthorized
 		}
 	}
-	w.Header().Set("Content-Type", "application/json")
 	w.Header().Set("X-Etcd-Index", strconv.FormatInt(known.Index, 10))
-	w.WriteHeader(known.Code.Status())
-	json.NewEncoder(w).Encode(known) // a client that has gone needs none
+	reply(w, known.Code.Status(), known)
 }

@@ -38,8 +38,7 @@ func (a *api) listMembers(w http.ResponseWriter, r *http.Request) {
 
 // leading returns the member that leads, nil during an election.
 func (a *api) leading() *etcdserverpb.Member {
-	members, leader := a.server.Members(), a.server.Leader()
-	return lists.First(members, func(m *etcdserverpb.Member) bool { return m.ID == leader })
+	return a.server.Cluster().Member(a.server.Leader())
 }
 
 func (a *api) leadingMember(w http.ResponseWriter, r *http.Request) {
@@ -62,10 +61,7 @@ func (a *api) leader(w http.ResponseWriter, r *http.Request) {
 }
 
 func (a *api) machines(w http.ResponseWriter, r *http.Request) {
-	var urls []string
-	for _, m := range a.server.Members() {
-		urls = append(urls, m.ClientURLs...)
-	}
+	urls := lists.FlatMap(a.server.Members(), (*etcdserverpb.Member).GetClientURLs)
 	io.WriteString(w, strings.Join(urls, ", "))
 }
 

@@ -1,6 +1,7 @@
 package v2api
 
 import (
+	"cmp"
 	"encoding/json"
 	"maps"
 	"net/http"
@@ -11,6 +12,7 @@ import (
 	"go.etcd.io/etcd/api/v3/etcdserverpb"
 
 	"github.com/corebox-os/corebox/pkg/kv/internal/auth"
+	"github.com/corebox-os/corebox/pkg/kv/internal/tree"
 )
 
 // A role is one as v2 shows it, and as it is told to change one.
@@ -59,12 +61,7 @@ func spans(pattern string) []span {
 
 // behind returns the first key after those that begin with prefix.
 func behind(prefix string) string {
-	for i := len(prefix) - 1; i >= 0; i-- {
-		if prefix[i] < 0xff {
-			return prefix[:i] + string([]byte{prefix[i] + 1})
-		}
-	}
-	return "\x00"
+	return cmp.Or(string(tree.PrefixEnd(prefix)), "\x00")
 }
 
 // pattern is the other way round. A range that v3 alone can have is shown as its bounds.

@@ -25,10 +25,6 @@ func (o *outcome) add(err error) {
 	}
 }
 
-func (c *counts) read(err error) { c.gets.add(err) }
-
-func (c *counts) wrote(op v2store.Operation, err error) { c.writes[op].add(err) }
-
 func (a *api) storeStats(w http.ResponseWriter, r *http.Request) {
 	answer := map[string]int64{"watchers": a.server.Measures().V2Watchers.Load(), "expireCount": int64(a.server.Measures().Expired.Load())}
 	for name, outcomes := range map[string][]*outcome{
@@ -53,12 +49,7 @@ func (a *api) selfStats(w http.ResponseWriter, r *http.Request) {
 	if a.server.Leader() == a.server.ID() {
 		state = "StateLeader"
 	}
-	name := ""
-	for _, m := range a.server.Members() {
-		if m.ID == a.server.ID() {
-			name = m.Name
-		}
-	}
+	name := a.server.Cluster().Member(a.server.ID()).GetName()
 	measures := a.server.Measures()
 	since := time.Unix(0, measures.LeaderSince.Load())
 	reply(w, http.StatusOK, map[string]any{

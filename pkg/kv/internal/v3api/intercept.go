@@ -40,11 +40,7 @@ func (a *api) unary(ctx context.Context, request any, _ *grpc.UnaryServerInfo, h
 
 // learns says whether this member only learns, and has to say so.
 func (a *api) learns() bool {
-	if a.config.Replicas {
-		return false
-	}
-	me := a.Cluster().Member(a.ID())
-	return me != nil && me.IsLearner
+	return !a.config.Replicas && a.Cluster().Member(a.ID()).GetIsLearner()
 }
 
 func learnerServes(request any) bool {
