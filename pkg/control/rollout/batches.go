@@ -3,6 +3,7 @@ package rollout
 import (
 	"slices"
 
+	"github.com/corebox-os/corebox/pkg/base/lists"
 	"github.com/corebox-os/corebox/pkg/model/project"
 )
 
@@ -102,17 +103,12 @@ func (d decider) size(group string) int {
 	return d.sizes[group]
 }
 
-func (s State) size(group string) (size int) {
+func (s State) size(group string) int {
 	revision := s.Rollouts[group].Target
 	if revision.Digest == "" {
 		revision = s.Rollouts[group].Stable
 	}
-	for _, n := range s.Nodes {
-		if !revision.For(n.Labels).IsZero() {
-			size++
-		}
-	}
-	return size
+	return lists.Count(s.Nodes, func(n Node) bool { return !revision.For(n.Labels).IsZero() })
 }
 
 func (n Node) hasTurnIn(group string) bool {

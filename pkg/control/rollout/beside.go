@@ -26,9 +26,8 @@ func (d decider) openTo(n Node, groups []string) []string {
 		return nil
 	}
 	return slices.DeleteFunc(slices.Clone(groups), func(group string) bool {
-		_, inTurn := n.Progress.moveOf(group)
 		isUnderWay := d.Rollouts[group].Phase == Rolling || d.Rollouts[group].Phase == Reverting
-		return inTurn || !isUnderWay || !d.sharesNode(group, n)
+		return n.hasTurnIn(group) || !isUnderWay || !d.sharesNode(group, n)
 	})
 }
 

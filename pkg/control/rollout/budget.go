@@ -3,6 +3,7 @@ package rollout
 import (
 	"slices"
 
+	"github.com/corebox-os/corebox/pkg/base/lists"
 	"github.com/corebox-os/corebox/pkg/model/project"
 )
 
@@ -33,11 +34,8 @@ func (d decider) fatalFailure(group string, status Status) (Failure, bool) {
 	return d.pace(group).blame(d.failures(group), worksNowhere, func(failed []string) bool { return d.tolerates(group, failed) })
 }
 
-func nodesOf(failures []Failure) (names []string) {
-	for _, f := range failures {
-		names = append(names, f.Node)
-	}
-	return names
+func nodesOf(failures []Failure) []string {
+	return lists.Map(failures, func(f Failure) string { return f.Node })
 }
 
 // tolerates reports whether a rollout goes on although some nodes have failed.

@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/corebox-os/corebox/pkg/base/lists"
 	"github.com/corebox-os/corebox/pkg/base/series"
 	"github.com/corebox-os/corebox/pkg/model/codec"
 	"github.com/corebox-os/corebox/pkg/model/project"
@@ -29,13 +30,8 @@ func (s State) Names() []string {
 }
 
 // Live returns how many selected nodes are up.
-func (s Status) Live() (live int) {
-	for _, m := range s.Members {
-		if m.Selected && !m.Down {
-			live++
-		}
-	}
-	return live
+func (s Status) Live() int {
+	return lists.Count(s.Members, func(m Member) bool { return m.Selected && !m.Down })
 }
 
 func (s Status) problem() string {

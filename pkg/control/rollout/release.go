@@ -7,6 +7,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/corebox-os/corebox/pkg/base/lists"
 	"github.com/corebox-os/corebox/pkg/cluster/registry"
 	"github.com/corebox-os/corebox/pkg/control/stage"
 	"github.com/corebox-os/corebox/pkg/model/permit"
@@ -141,16 +142,9 @@ func (u *upgrade) reboot(node string) permit.Disruption {
 	return permit.Request{Purpose: permit.Update, IsRepair: u.IsRepair || u.GoesBack}.Disruption(node)
 }
 
-func (u *upgrade) reboots(nodes []string) (all []permit.Disruption) {
-	for _, node := range nodes {
-		all = append(all, u.reboot(node))
-	}
-	return all
-}
-
 // noteRefusals leaves out a refusal that only follows from the hosts which are Changing, because those are expected back.
 func (u *upgrade) noteRefusals() {
-	all := u.Permit.With(u.reboots(u.with(Changing))...)
+	all := u.Permit.With(lists.Map(u.with(Changing), u.reboot)...)
 	for _, h := range u.Hosts {
 		if h.Condition != Ready {
 			continue
@@ -170,7 +164,7 @@ func (u *upgrade) noteRefusals() {
 
 // fits reports whether a node can reboot together with some others. A rollback waits for no broken instance, but it does not take all at once.
 func (u *upgrade) fits(node string, others []string) bool {
-	beside, own := u.reboots(others), u.reboot(node)
+	beside, own := lists.Map(others, u.reboot), u.reboot(node)
 	if u.Permit.With(beside...).Ask(own) != nil {
 		return false
 	}

@@ -7,6 +7,7 @@ import (
 
 	"github.com/dustin/go-humanize/english"
 
+	"github.com/corebox-os/corebox/pkg/base/lists"
 	"github.com/corebox-os/corebox/pkg/cluster/registry"
 	"github.com/corebox-os/corebox/pkg/control/stage"
 	"github.com/corebox-os/corebox/pkg/model/project"
@@ -80,12 +81,8 @@ func (d decider) plan(group string) stage.Plan {
 	}
 	r := d.Rollouts[group]
 	c := stage.Change{Goal: d.revision(r.Goal()), Stable: d.revision(r.Stable), Rolling: r.Phase == Rolling, Handoff: d.known.Handoffs[group]}
-	for _, old := range d.Groups[group].Revisions {
-		c.History = append(c.History, d.revision(old))
-	}
-	for _, n := range d.Nodes {
-		c.Nodes = append(c.Nodes, d.node(group, n))
-	}
+	c.History = lists.Map(d.Groups[group].Revisions, d.revision)
+	c.Nodes = lists.Map(d.Nodes, func(n Node) stage.Node { return d.node(group, n) })
 	d.plans[group] = stage.New(c)
 	return d.plans[group]
 }

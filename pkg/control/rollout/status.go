@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"slices"
 
+	"github.com/corebox-os/corebox/pkg/base/lists"
 	"github.com/corebox-os/corebox/pkg/model/project"
 )
 
@@ -70,13 +71,12 @@ func (s State) Status(name string) Status {
 		}
 		m := Member{Node: n.Name, Standing: Waiting, Selected: !want.IsZero(), Revision: r.number(p.Held[name]), Down: !n.Online, Kept: describeKept(p.Kept[name])}
 		f, failed := n.failure(name, r)
-		_, inTurn := p.moveOf(name)
 		m.Reason = r.Ailing[n.Name]
 		if joining, hasFailed := r.joiningFailure(name, n); hasFailed {
 			m.Reason = fmt.Sprintf("cannot take revision %d meanwhile: %s", joining.Revision, joining.Reason)
 		}
 		switch {
-		case inTurn:
+		case n.hasTurnIn(name):
 			m.Standing = Applying
 		case p.Held[name] == want && want.IsZero():
 			continue
@@ -125,15 +125,8 @@ func (s Status) Busy() bool {
 
 // Count returns how many selected nodes have reached the goal, and how many there are.
 func (s Status) Count() (current, selected int) {
-	for _, m := range s.Members {
-		if m.Selected {
-			selected++
-			if m.Standing == Current {
-				current++
-			}
-		}
-	}
-	return current, selected
+	current = lists.Count(s.Members, func(m Member) bool { return m.Selected && m.Standing == Current })
+	return current, lists.Count(s.Members, func(m Member) bool { return m.Selected })
 }
 
 // With returns the names of the nodes that have a standing.

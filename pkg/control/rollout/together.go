@@ -3,6 +3,8 @@ package rollout
 import (
 	"fmt"
 	"slices"
+
+	"github.com/corebox-os/corebox/pkg/base/lists"
 )
 
 // Revisions that change a shared file, or move a setting between their groups, conflict with each other's predecessors.
@@ -35,10 +37,8 @@ func (s State) changingTogether(group string, n Node) []string {
 }
 
 // withPartners returns the groups of a turn that has to include some groups.
-func (s State) withPartners(groups []string, n Node) (all []string) {
-	for _, group := range groups {
-		all = append(all, s.changingTogether(group, n)...)
-	}
+func (s State) withPartners(groups []string, n Node) []string {
+	all := lists.FlatMap(groups, func(group string) []string { return s.changingTogether(group, n) })
 	slices.Sort(all)
 	return slices.Compact(all)
 }

@@ -11,6 +11,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/corebox-os/corebox/pkg/base/lists"
 	"github.com/corebox-os/corebox/pkg/cluster/registry"
 	"github.com/corebox-os/corebox/pkg/model/codec"
 	"github.com/corebox-os/corebox/pkg/model/errcode"
@@ -85,10 +86,7 @@ func (g Group) Latest() Revision {
 
 // Find returns a revision by its number.
 func (g Group) Find(number int) (Revision, bool) {
-	if i := slices.IndexFunc(g.Revisions, func(r Revision) bool { return r.Number == number }); i >= 0 {
-		return g.Revisions[i], true
-	}
-	return Revision{}, false
+	return lists.Find(g.Revisions, func(r Revision) bool { return r.Number == number })
 }
 
 // A Phase is how far a revision has come.

@@ -44,22 +44,18 @@ func (c Change) instancesOf(n Node, ref project.AssignmentRef) (all []instance) 
 // forgottenInstances stands for a document that has left the history. Only what the goal would run
 // on the node unchanged is known to be harmless.
 func (c Change) forgottenInstances(n Node) (all []instance) {
-	var unknown instance
 	own := c.Goal.assignedTo(n)
 	for i, s := range c.Goal.Services {
 		if own.Has(i) {
 			all = append(all, instance{Service: s})
 		}
-		if s.single() {
-			unknown.rivals |= 1 << i
-		}
 	}
-	return append(all, unknown)
+	return append(all, instance{rivals: c.Goal.where(Service.single)})
 }
 
 // rivalsOf takes a service that a node has from some revision.
-func (c Change) rivalsOf(n Node, from Revision, old Service) (rivals project.Set) {
-	for i, next := range c.Goal.Services {
+func (c Change) rivalsOf(n Node, from Revision, old Service) project.Set {
+	return c.Goal.where(func(next Service) bool {
 		var isRival bool
 		if next.Name == old.Name {
 			shareLock := old.Lock != "" && old.Lock == next.Lock
@@ -73,11 +69,8 @@ func (c Change) rivalsOf(n Node, from Revision, old Service) (rivals project.Set
 			single := old.single() || next.Lock != "" || getsFirstData
 			isRival = mayBeRenamed && single
 		}
-		if isRival || next.misleads(old, from) || old.misleads(next, c.Goal) {
-			rivals |= 1 << i
-		}
-	}
-	return rivals
+		return isRival || next.misleads(old, from) || old.misleads(next, c.Goal)
+	})
 }
 
 // misleads reports whether a client of another revision would connect to a service's node at the number that its private

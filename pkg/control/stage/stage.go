@@ -54,16 +54,11 @@ type Revision struct {
 }
 
 // assignedTo returns the services that a node runs.
-func (r Revision) assignedTo(n Node) (set project.Set) {
+func (r Revision) assignedTo(n Node) project.Set {
 	if !r.Selector.Matches(n.Facts) {
 		return 0
 	}
-	for i, s := range r.Services {
-		if s.Matches(n.Facts) {
-			set |= 1 << i
-		}
-	}
-	return set
+	return r.where(func(s Service) bool { return s.Matches(n.Facts) })
 }
 
 // index returns the position of a service, or -1.

@@ -8,6 +8,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/corebox-os/corebox/pkg/base/lists"
 	"github.com/corebox-os/corebox/pkg/cluster/registry"
 	"github.com/corebox-os/corebox/pkg/control/rollout"
 	"github.com/corebox-os/corebox/pkg/disk/esp"
@@ -105,13 +106,10 @@ func (t Terms) IsForOneNode() bool { return len(t.Nodes) == 1 }
 
 // ImageFor returns the image for a node's platform, which has the same architecture and flavor.
 func (o Order) ImageFor(platform manifest.Platform) (Image, bool) {
-	for _, image := range o.Images {
+	return lists.Find(o.Images, func(image Image) bool {
 		fits := image.Platform.Architecture() == platform.Architecture() && image.Platform.Flavor() == platform.Flavor()
-		if image.Platform == "" || fits {
-			return image, true
-		}
-	}
-	return Image{}, false
+		return image.Platform == "" || fits
+	})
 }
 
 // Version returns the newest version of the images, which usually have the same.
@@ -125,11 +123,8 @@ func (o Order) Version() (newest string) {
 }
 
 // Bundles returns those of all images.
-func (o Order) Bundles() (all []Bundle) {
-	for _, image := range o.Images {
-		all = append(all, image.Bundles...)
-	}
-	return all
+func (o Order) Bundles() []Bundle {
+	return lists.FlatMap(o.Images, func(image Image) []Bundle { return image.Bundles })
 }
 
 // IsOf reports whether an order is for the same release as some images, perhaps with other platforms.

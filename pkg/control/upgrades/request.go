@@ -8,6 +8,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/corebox-os/corebox/pkg/base/lists"
 	"github.com/corebox-os/corebox/pkg/cluster/registry"
 	"github.com/corebox-os/corebox/pkg/control/rollout"
 	"github.com/corebox-os/corebox/pkg/disk/esp"
@@ -233,9 +234,7 @@ func (s State) halted() (names []string) {
 func (s State) Latest() (name string, found bool) {
 	names := s.halted()
 	if len(names) == 0 {
-		for _, status := range s.Statuses() {
-			names = append(names, status.Name)
-		}
+		names = lists.Map(s.Statuses(), func(status Status) string { return status.Name })
 	}
 	if len(names) == 0 {
 		return "", false

@@ -12,6 +12,7 @@ import (
 
 	clientv3 "go.etcd.io/etcd/client/v3"
 
+	"github.com/corebox-os/corebox/pkg/base/lists"
 	"github.com/corebox-os/corebox/pkg/cluster/keyspace"
 	"github.com/corebox-os/corebox/pkg/control/rollout"
 	"github.com/corebox-os/corebox/pkg/model/layout"
@@ -157,15 +158,9 @@ func (s State) Changes(later State) []keyspace.Write {
 	isInTurn := func(w keyspace.Write) bool {
 		return later.Records[strings.TrimPrefix(string(w.KeyBytes()), layout.UpgradeRecords)].Standing == Upgrading
 	}
-	var turns, writes []keyspace.Write
-	for _, w := range changes(Records, s.Records, later.Records) {
-		if isInTurn(w) {
-			turns = append(turns, w)
-		} else {
-			writes = append(writes, w)
-		}
-	}
-	writes = slices.Concat(writes, turns, changes(Courses, s.Courses, later.Courses))
+	records := changes(Records, s.Records, later.Records)
+	turns := lists.Filter(records, isInTurn)
+	writes := slices.Concat(slices.DeleteFunc(records, isInTurn), turns, changes(Courses, s.Courses, later.Courses))
 	if later.Orders.Serial != s.Orders.Serial {
 		writes = append(writes, OrdersKey.Put(later.Orders))
 	}

@@ -11,6 +11,7 @@ import (
 	"github.com/corebox-os/corebox/pkg/app/client/catalog"
 	"github.com/corebox-os/corebox/pkg/app/client/plan"
 	"github.com/corebox-os/corebox/pkg/base/cron"
+	"github.com/corebox-os/corebox/pkg/base/lists"
 	"github.com/corebox-os/corebox/pkg/model/project"
 )
 
@@ -105,11 +106,6 @@ func (c tags) noteLookup(followers []project.Service, checks map[string]catalog.
 	}
 }
 
-func followersOf(services []project.Service, tag string) (followers []project.Service) {
-	for _, s := range services {
-		if followsTag(s) && s.Tag() == tag {
-			followers = append(followers, s)
-		}
-	}
-	return followers
+func followersOf(services []project.Service, tag string) []project.Service {
+	return lists.Filter(services, func(s project.Service) bool { return followsTag(s) && s.Tag() == tag })
 }

@@ -9,6 +9,8 @@ import (
 	"sync"
 	"time"
 
+	"github.com/corebox-os/corebox/pkg/base/lists"
+	"github.com/corebox-os/corebox/pkg/cluster/registry"
 	"github.com/corebox-os/corebox/pkg/control/rollout"
 	"github.com/corebox-os/corebox/pkg/control/runner"
 	"github.com/corebox-os/corebox/pkg/control/upgrades"
@@ -207,16 +209,14 @@ func (r *reporter) showNode(ctx context.Context, m upgrades.Member, record upgra
 func (r *reporter) withDetail(ctx context.Context, m upgrades.Member) string {
 	ctx, cancel := context.WithTimeout(ctx, detailInterval)
 	defer cancel()
-	for _, n := range r.nodes {
-		if n.Name != m.Node {
-			continue
-		}
-		s := driver.Look(ctx, r.site, n)
-		image, _ := r.order.ImageFor(s.Facts.Platform())
-		hasMovedOn := m.Standing == upgrades.Upgrading && (s.Err == nil && s.Facts.Status.Update == nil || errors.Is(s.Err, errcode.NoUpdater))
-		return withDetail(m.Text, s.HasResponded() && !hasMovedOn, s, image.Version)
+	n, isKnown := lists.Find(r.nodes, func(n registry.Entry) bool { return n.Name == m.Node })
+	if !isKnown {
+		return m.Text
 	}
-	return m.Text
+	s := driver.Look(ctx, r.site, n)
+	image, _ := r.order.ImageFor(s.Facts.Platform())
+	hasMovedOn := m.Standing == upgrades.Upgrading && (s.Err == nil && s.Facts.Status.Update == nil || errors.Is(s.Err, errcode.NoUpdater))
+	return withDetail(m.Text, s.HasResponded() && !hasMovedOn, s, image.Version)
 }
 
 func (r *reporter) verdict(status upgrades.Status) error {

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/corebox-os/corebox/pkg/app/client/nodeapi"
+	"github.com/corebox-os/corebox/pkg/base/lists"
 	"github.com/corebox-os/corebox/pkg/base/size"
 	"github.com/corebox-os/corebox/pkg/cluster/registry"
 	"github.com/corebox-os/corebox/pkg/control/upgrades"
@@ -26,13 +27,11 @@ type cannotDrive struct{ error }
 func (e cannotDrive) Unwrap() error { return e.error }
 
 // replicas returns those that respond.
-func (c *command) replicas() (replicas []registry.Entry) {
-	for _, n := range c.nodes {
-		if s, isAsked := c.sightings[n.Name]; n.Replica && isAsked && s.HasResponded() {
-			replicas = append(replicas, n)
-		}
-	}
-	return replicas
+func (c *command) replicas() []registry.Entry {
+	return lists.Filter(c.nodes, func(n registry.Entry) bool {
+		s, isAsked := c.sightings[n.Name]
+		return n.Replica && isAsked && s.HasResponded()
+	})
 }
 
 // obstacle returns a cannotDrive, or nil.
@@ -82,10 +81,7 @@ func (h *handover) run(ctx context.Context, r upgrades.Request) (orders upgrades
 	if err := h.obstacle(); err != nil {
 		return orders, err
 	}
-	r.Images = nil
-	for _, b := range h.builds {
-		r.Images = append(r.Images, b.image())
-	}
+	r.Images = lists.Map(h.builds, (*build).image)
 	if h.isKept(r.Images) {
 		orders, err = h.order(ctx, r)
 		if !errors.Is(err, errcode.NoBundle) {

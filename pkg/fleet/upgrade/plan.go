@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
 	"slices"
 
 	"github.com/corebox-os/corebox/pkg/app/client/nodeapi"
@@ -114,12 +115,8 @@ type plan struct {
 }
 
 func (p plan) hasWork() bool {
-	for _, standing := range p.standings {
-		if standing == upgrades.Waiting || standing == upgrades.Upgrading {
-			return true
-		}
-	}
-	return false
+	standings := slices.Collect(maps.Values(p.standings))
+	return slices.Contains(standings, upgrades.Waiting) || slices.Contains(standings, upgrades.Upgrading)
 }
 
 func (p plan) isUpToDate() bool {

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/corebox-os/corebox/pkg/app/client/overview"
+	"github.com/corebox-os/corebox/pkg/base/lists"
 	"github.com/corebox-os/corebox/pkg/base/progress"
 	"github.com/corebox-os/corebox/pkg/cluster/registry"
 	"github.com/corebox-os/corebox/pkg/control/upgrades"
@@ -97,13 +98,8 @@ func begin(ctx context.Context, site Site, o Options) (*command, error) {
 }
 
 // chosen returns the nodes that the command is for.
-func (c *command) chosen() (nodes []registry.Entry) {
-	for _, n := range c.nodes {
-		if c.Selects(n.Node) {
-			nodes = append(nodes, n)
-		}
-	}
-	return nodes
+func (c *command) chosen() []registry.Entry {
+	return lists.Filter(c.nodes, func(n registry.Entry) bool { return c.Selects(n.Node) })
 }
 
 // Run brings the nodes to a release. A node that cannot take it now holds up no other.
@@ -120,10 +116,7 @@ func Run(ctx context.Context, site Site, o Options) error {
 	if err != nil {
 		return err
 	}
-	request := upgrades.Request{Verb: upgrades.HandOver, Options: o.Strategy, Terms: o.Terms}
-	for _, b := range builds {
-		request.Images = append(request.Images, b.image())
-	}
+	request := upgrades.Request{Verb: upgrades.HandOver, Options: o.Strategy, Terms: o.Terms, Images: lists.Map(builds, (*build).image)}
 	draft, err := c.state.After(request, site.Caller(), c.nodes, time.Now())
 	if givenUp, is := errors.AsType[upgrades.GivenUp](err); is && len(o.Strategy) > 0 && !o.DryRun {
 		if err := c.adjust(ctx); err != nil {

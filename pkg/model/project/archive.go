@@ -10,6 +10,8 @@ import (
 	"iter"
 	"math/rand/v2"
 	"slices"
+
+	"github.com/corebox-os/corebox/pkg/base/lists"
 )
 
 // An Archive has the contents of files that are too large for the store. It travels as a built image does. While
@@ -20,14 +22,11 @@ type Archive struct {
 }
 
 // Sums returns the service's files, each with the SHA-256 of its content in the place of that.
-func (s Service) Sums() (files []File) {
+func (s Service) Sums() []File {
 	if s.Archive != nil {
 		return s.Files
 	}
-	for _, f := range s.Files {
-		files = append(files, File{Path: f.Path, Mode: f.Mode, Data: f.Sum()})
-	}
-	return files
+	return lists.Map(s.Files, func(f File) File { return File{Path: f.Path, Mode: f.Mode, Data: f.Sum()} })
 }
 
 // Archived moves the contents of the files to a blob. Its digest is public, so the salt keeps readers from testing guesses.

@@ -11,6 +11,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/corebox-os/corebox/pkg/base/lists"
 	"github.com/corebox-os/corebox/pkg/model/codec"
 )
 
@@ -230,13 +231,8 @@ func (s Service) claimOnData() int {
 }
 
 // Excluded names the places that some service has asked to leave out of the cluster's backups. See PlaceAt.
-func Excluded(services []Service) (names []string) {
-	for _, s := range services {
-		for _, target := range s.BackupOptions().Exclude {
-			names = append(names, s.PlaceAt(target))
-		}
-	}
-	return names
+func Excluded(services []Service) []string {
+	return lists.FlatMap(services, func(s Service) []string { return lists.Map(s.BackupOptions().Exclude, s.PlaceAt) })
 }
 
 // PlaceAt is DataAt with the subpath, if the service mounts only a subpath of a volume.
@@ -268,11 +264,6 @@ func (s Service) DataAt(target string) string {
 }
 
 // SystemMounts returns the directories and sockets of the system that a service can write to.
-func (s Service) SystemMounts() (sources []string) {
-	for _, target := range s.WritableTargets() {
-		if source := s.DataAt(target); IsSystemPath(source) {
-			sources = append(sources, source)
-		}
-	}
-	return sources
+func (s Service) SystemMounts() []string {
+	return lists.Filter(lists.Map(s.WritableTargets(), s.DataAt), IsSystemPath)
 }

@@ -32,10 +32,7 @@ type Inputs struct {
 }
 
 // Encode returns the form that PackSource takes.
-func (i Inputs) Encode() []byte {
-	text, _ := json.Marshal(i) // no field can fail
-	return text
-}
+func (i Inputs) Encode() []byte { return encode(i) }
 
 // PackSource returns what Manifest.Source names. Unpack returns only the Compose files.
 func PackSource(composeFiles, inputs []byte) []byte {

@@ -9,6 +9,8 @@ import (
 	"maps"
 	"slices"
 	"strings"
+
+	"github.com/corebox-os/corebox/pkg/base/lists"
 )
 
 // A Login is the credentials for a registry, as Docker's config.json and its API have them.
@@ -56,23 +58,17 @@ func parseDockerConfig(text []byte) (dockerConfig, error) {
 
 // LoginsWithoutPassword returns the registries for which FindLogin would return ErrNoPassword, if
 // a text is a Docker config.json.
-func LoginsWithoutPassword(config []byte) (hosts []string) {
+func LoginsWithoutPassword(config []byte) []string {
 	file, _ := parseDockerConfig(config) // any other text has no hosts
-	for _, host := range file.hosts() {
-		if _, err := file.login(host); err != nil {
-			hosts = append(hosts, host)
-		}
-	}
-	return hosts
+	return lists.Filter(file.hosts(), func(host string) bool {
+		_, err := file.login(host)
+		return err != nil
+	})
 }
 
-func (c dockerConfig) hosts() (hosts []string) {
-	for address := range c.Auths {
-		hosts = append(hosts, registryHost(address))
-	}
-	for address := range c.CredHelpers {
-		hosts = append(hosts, registryHost(address))
-	}
+func (c dockerConfig) hosts() []string {
+	addresses := slices.AppendSeq(slices.Collect(maps.Keys(c.Auths)), maps.Keys(c.CredHelpers))
+	hosts := lists.Map(addresses, registryHost)
 	slices.Sort(hosts)
 	return slices.Compact(hosts)
 }
@@ -105,6 +101,5 @@ func registryHost(address string) string {
 
 // Header returns the value of X-Registry-Auth.
 func (l Login) Header() string {
-	text, _ := json.Marshal(l) // strings always encode
-	return base64.URLEncoding.EncodeToString(text)
+	return base64.URLEncoding.EncodeToString(encode(l))
 }

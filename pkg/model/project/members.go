@@ -8,6 +8,8 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+
+	"github.com/corebox-os/corebox/pkg/base/lists"
 )
 
 // A Member is a service, or a container that was started by hand, as the networks of one node see it. Package
@@ -79,9 +81,7 @@ func (s Service) Member(application string) Member {
 	if host, isService := strings.CutPrefix(s.NetworkMode(), servicePrefix); isService {
 		m.Via = host
 	}
-	for _, d := range s.Dependencies() {
-		m.Awaits = append(m.Awaits, strings.ToLower(d.Name))
-	}
+	m.Awaits = lists.Map(s.Dependencies(), func(d Dependency) string { return strings.ToLower(d.Name) })
 	for key, prefix := range map[string]string{"links": application + "/", "external_links": ""} {
 		for _, link := range get[[]string](s, key) {
 			target, alias, _ := strings.Cut(strings.ToLower(link), ":")
@@ -123,9 +123,7 @@ func (s Service) Endpoints(application string) (all []Endpoint) {
 			continue
 		}
 		e := Endpoint{Network: n.Name, IsGuest: n.External, Priority: field[int](settings[n.Key], "gw_priority")}
-		for _, name := range slices.Concat(names, n.Aliases) {
-			e.Names = append(e.Names, strings.ToLower(name))
-		}
+		e.Names = lists.Map(slices.Concat(names, n.Aliases), strings.ToLower)
 		if definition := field[object](s.Resources["networks"], n.Key); !n.External {
 			isOpen := !field[bool](definition, "internal")
 			e.Gateways = &Gateways{IPv4: isOpen && string(definition["enable_ipv4"]) != "false", IPv6: isOpen && field[bool](definition, "enable_ipv6")}

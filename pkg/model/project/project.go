@@ -27,6 +27,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/corebox-os/corebox/pkg/base/lists"
 	"github.com/corebox-os/corebox/pkg/model/codec"
 )
 
@@ -97,10 +98,7 @@ func (m Manifest) check() error {
 }
 
 // Encode returns the document.
-func (m Manifest) Encode() []byte {
-	text, _ := json.Marshal(m) // no field can fail
-	return text
-}
+func (m Manifest) Encode() []byte { return encode(m) }
 
 // Repository returns the name of a service's image without its tag and digest.
 func (s Service) Repository() string {
@@ -231,10 +229,7 @@ const Redacted = "[redacted]"
 
 // Redact replaces the hidden values in a text that others can read.
 func Redact(text string, hidden []string) string {
-	var lines []string
-	for _, value := range hidden {
-		lines = append(lines, strings.Split(value, "\n")...)
-	}
+	lines := lists.FlatMap(hidden, func(value string) []string { return strings.Split(value, "\n") })
 	slices.SortFunc(lines, func(a, b string) int { return len(b) - len(a) }) // one value may begin with another
 	var pairs []string
 	for _, line := range lines {

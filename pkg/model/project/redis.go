@@ -7,6 +7,8 @@ import (
 	"regexp"
 	"slices"
 	"strings"
+
+	"github.com/corebox-os/corebox/pkg/base/lists"
 )
 
 // This file reads from a definition where Redis or Valkey keeps its keys. See the comments in their redis.conf.
@@ -231,10 +233,6 @@ func (s Service) textAt(name string) (text string, isMounted bool) {
 			sources = append(sources, path.Join(source, rest))
 		}
 	}
-	for _, f := range s.Files {
-		if slices.Contains(sources, f.Path) {
-			return string(f.Data), true
-		}
-	}
-	return "", false
+	f, isMounted := lists.Find(s.Files, func(f File) bool { return slices.Contains(sources, f.Path) })
+	return string(f.Data), isMounted
 }

@@ -7,6 +7,8 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+
+	"github.com/corebox-os/corebox/pkg/base/lists"
 )
 
 // SharedWith returns the first of a writer's Data that the service mounts too, wholly or in part, or "".
@@ -93,12 +95,7 @@ func (s Service) ShipsInto(data string) bool {
 
 // SumOf returns the SHA-256 of the project's file with a name as DataAt has it, or nil.
 func (s Service) SumOf(name string) []byte {
-	for _, f := range s.Sums() {
-		if f.Mode.IsRegular() && asWritten("./"+FilesDir+"/"+f.Path) == name {
-			return f.Data
-		}
-	}
-	return nil
+	return lists.First(s.Sums(), func(f File) bool { return f.Mode.IsRegular() && asWritten("./"+FilesDir+"/"+f.Path) == name }).Data
 }
 
 // IsNetworkType reports whether a volume of a type is on another host.
@@ -108,10 +105,6 @@ func IsNetworkType(name string) bool {
 
 // HasOnNetwork reports whether a name in Data stands for a volume on another host.
 func (s Service) HasOnNetwork(data string) bool {
-	for _, volume := range s.Volumes() {
-		if volumePrefix+volume.Name == data {
-			return IsNetworkType(volume.Options["type"])
-		}
-	}
-	return false
+	volume := lists.First(s.Volumes(), func(v Resource) bool { return volumePrefix+v.Name == data })
+	return IsNetworkType(volume.Options["type"])
 }

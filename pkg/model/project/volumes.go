@@ -92,10 +92,7 @@ func (s Service) VolumeEntries() (entries []VolumeEntry) {
 
 // WithVolumeEntries replaces them all. An entry from VolumeEntries keeps each key whose field has not been changed.
 func (s Service) WithVolumeEntries(entries []VolumeEntry) Service {
-	items := []object{}
-	for _, entry := range entries {
-		items = append(items, entry.keys())
-	}
+	items := append([]object{}, lists.Map(entries, VolumeEntry.keys)...)
 	return s.with("volumes", encode(items))
 }
 

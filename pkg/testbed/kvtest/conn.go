@@ -16,6 +16,8 @@ import (
 	"google.golang.org/grpc/metadata"
 	"google.golang.org/grpc/status"
 	"google.golang.org/protobuf/proto"
+
+	"github.com/corebox-os/corebox/pkg/base/tasks"
 )
 
 // A Conn is one client of a store, with its faults.
@@ -109,7 +111,7 @@ func (c *Conn) Heal() {
 	c.store.wake()
 	for _, st := range c.store.streams {
 		if st.conn == c {
-			st.signal()
+			tasks.Wake(st.ready)
 		}
 	}
 }

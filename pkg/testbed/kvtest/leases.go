@@ -5,8 +5,11 @@ import (
 	"time"
 
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
+	"go.etcd.io/etcd/api/v3/mvccpb"
 	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
 	clientv3 "go.etcd.io/etcd/client/v3"
+
+	"github.com/corebox-os/corebox/pkg/base/lists"
 )
 
 type lease struct {
@@ -48,19 +51,10 @@ func (s *Store) revoke(client string, id clientv3.LeaseID) {
 	}
 	delete(s.leases, id)
 	delete(s.TTLs, id)
-	for _, key := range s.keysUnder(id) {
-		s.deleteRange(&pb.DeleteRangeRequest{Key: key})
+	for _, kv := range lists.Filter(s.sorted, func(kv *mvccpb.KeyValue) bool { return kv.Lease == int64(id) }) {
+		s.deleteRange(&pb.DeleteRangeRequest{Key: kv.Key})
 	}
 	s.commit(client)
-}
-
-func (s *Store) keysUnder(id clientv3.LeaseID) (keys [][]byte) {
-	for _, kv := range s.sorted {
-		if kv.Lease == int64(id) {
-			keys = append(keys, kv.Key)
-		}
-	}
-	return keys
 }
 
 // keeper replaces the keepalives of clientv3, whose loops wake three times a second. That would be most of a simulation's work.

@@ -9,6 +9,8 @@ import (
 	"go.etcd.io/etcd/api/v3/mvccpb"
 	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
 	clientv3 "go.etcd.io/etcd/client/v3"
+
+	"github.com/corebox-os/corebox/pkg/base/lists"
 )
 
 // The default limits of kvd for one request.
@@ -59,11 +61,7 @@ func (s *Store) choose(r *pb.TxnRequest) branch {
 }
 
 func (b branch) flat() []*pb.RequestOp {
-	ops := slices.Clip(b.ops)
-	for _, nested := range b.nested {
-		ops = append(ops, nested.flat()...)
-	}
-	return ops
+	return slices.Concat(b.ops, lists.FlatMap(b.nested, branch.flat))
 }
 
 func (s *Store) fails(c *pb.Compare) bool {

@@ -11,6 +11,8 @@ import (
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/metadata"
 	"google.golang.org/grpc/status"
+
+	"github.com/corebox-os/corebox/pkg/base/tasks"
 )
 
 // A stream carries some watches. The store's lock guards it.
@@ -60,20 +62,13 @@ func (s *Store) endStreamsThatRequireLeader() {
 
 func (st *stream) end(err error) {
 	st.watches, st.err = nil, err
-	st.signal()
-}
-
-func (st *stream) signal() {
-	select {
-	case st.ready <- struct{}{}:
-	default:
-	}
+	tasks.Wake(st.ready)
 }
 
 func (st *stream) send(response *pb.WatchResponse) {
 	response.Header = st.conn.store.header()
 	st.queue = append(st.queue, response)
-	st.signal()
+	tasks.Wake(st.ready)
 }
 
 // notify sends those of some events that a watch asks for.
