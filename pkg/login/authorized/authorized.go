@@ -119,18 +119,12 @@ func (l *line) set(name, value string, hasValue bool) (err error) {
 		l.isCA = true
 	case name == "no-touch-required", name == "touch-required":
 		l.rights.NoTouch = name == "no-touch-required"
-	case name == "pty":
-		l.rights.Terminal = true
-	case name == "no-pty":
-		l.rights.Terminal = false
-	case name == "port-forwarding":
-		l.rights.Forwarding = true
-	case name == "no-port-forwarding":
-		l.rights.Forwarding = false
-	case name == "agent-forwarding":
-		l.rights.Agent = true
-	case name == "no-agent-forwarding":
-		l.rights.Agent = false
+	case name == "pty", name == "no-pty":
+		l.rights.Terminal = name == "pty"
+	case name == "port-forwarding", name == "no-port-forwarding":
+		l.rights.Forwarding = name == "port-forwarding"
+	case name == "agent-forwarding", name == "no-agent-forwarding":
+		l.rights.Agent = name == "agent-forwarding"
 	case slices.Contains([]string{"x11-forwarding", "no-x11-forwarding", "user-rc", "no-user-rc"}, name):
 		// There is neither here.
 	default:

@@ -5,6 +5,8 @@ import (
 	"time"
 
 	"golang.org/x/crypto/ssh"
+
+	"github.com/corebox-os/corebox/pkg/base/lists"
 )
 
 // Terms are what the options of a line say, whoever logs in with it.
@@ -18,7 +20,7 @@ type Terms struct {
 
 // KeyTerms returns the terms of a line of a user's authorized_keys. A cert-authority line has some
 // for each of its principals, and an invalid line has none.
-func KeyTerms(text, user string) (all []Terms) {
+func KeyTerms(text, user string) []Terms {
 	_, _, options, _, keyErr := ssh.ParseAuthorizedKey([]byte(text))
 	l, err := parse(options)
 	switch {
@@ -29,10 +31,7 @@ func KeyTerms(text, user string) (all []Terms) {
 	case l.principals == nil:
 		return []Terms{l.terms(user)}
 	}
-	for _, name := range l.principals {
-		all = append(all, l.terms(name))
-	}
-	return all
+	return lists.Map(l.principals, l.terms)
 }
 
 // PrincipalTerms returns the terms of each valid line of an AuthorizedPrincipalsFile.

@@ -82,10 +82,8 @@ func receive(conn *net.UnixConn) (r Request, files []*os.File, err error) {
 	if files, err = filesIn(control[:controlSize]); err != nil {
 		return r, files, err
 	}
-	if n < len(size) { // a stream may come in pieces
-		if _, err := io.ReadFull(conn, size[n:]); err != nil {
-			return r, files, err
-		}
+	if _, err := io.ReadFull(conn, size[n:]); err != nil { // a stream may come in pieces
+		return r, files, err
 	}
 	length := binary.BigEndian.Uint32(size)
 	if length > maxRequest {

@@ -135,12 +135,9 @@ func (m Move) limit(list []rules.Rule) (left []rules.Rule) {
 
 // namesAny counts neither a range, which may include a port by chance, nor a built-in rule.
 func namesAny(list []rules.Rule, ports []uint16) bool {
-	for _, r := range list {
-		for _, port := range ports {
-			if r.Origin != (rules.Origin{}) && r.CoversTCP(port) && slices.Contains(r.Ports, rules.PortRange{First: port, Last: port}) {
-				return true
-			}
-		}
-	}
-	return false
+	return slices.ContainsFunc(list, func(r rules.Rule) bool {
+		return r.Origin != (rules.Origin{}) && slices.ContainsFunc(ports, func(port uint16) bool {
+			return r.CoversTCP(port) && slices.Contains(r.Ports, rules.PortRange{First: port, Last: port})
+		})
+	})
 }

@@ -64,12 +64,9 @@ func Check(before, after Node, logins []Login) error {
 
 // Admits reports whether the client of a login could connect again, at whichever port.
 func (n Node) Admits(l Login) bool {
-	for _, s := range n.listeners() {
-		if s.serves(l.To) && slices.ContainsFunc(n.rulesFor(s.port), func(r rules.Rule) bool { return n.matches(r, l) }) {
-			return true
-		}
-	}
-	return false
+	return slices.ContainsFunc(n.listeners(), func(s listener) bool {
+		return s.serves(l.To) && slices.ContainsFunc(n.rulesFor(s.port), func(r rules.Rule) bool { return n.matches(r, l) })
+	})
 }
 
 func (n Node) matches(r rules.Rule, l Login) bool {

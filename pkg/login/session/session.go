@@ -17,6 +17,7 @@ import (
 	"time"
 
 	"github.com/corebox-os/corebox/pkg/base/account"
+	"github.com/corebox-os/corebox/pkg/base/lists"
 	"github.com/corebox-os/corebox/pkg/login/internal/standby"
 )
 
@@ -86,15 +87,11 @@ func (p Person) Environ() []string {
 // spoken to. They may pass from one identity to another; nothing else may, for it could
 // change what a program does.
 func Harmless(environ []string) []string {
-	var passed []string
-	for _, variable := range environ {
+	return lists.Filter(environ, func(variable string) bool {
 		name, value, ok := strings.Cut(variable, "=")
 		isHarmless := strings.HasPrefix(name, "LC_") || slices.Contains([]string{"LANG", "TERM", "COLORTERM", "NO_COLOR"}, name)
-		if ok && isHarmless && !strings.Contains(value, "\x00") {
-			passed = append(passed, variable)
-		}
-	}
-	return passed
+		return ok && isHarmless && !strings.Contains(value, "\x00")
+	})
 }
 
 // Merge puts environments together; of two values of one name, the later counts.
@@ -124,10 +121,7 @@ func IsDevelopment(root fs.FS) bool {
 // Assume gives this process the identity of p for good and goes to their home directory,
 // or to / when that cannot be entered.
 func (p Person) Assume() error {
-	gids := make([]int, len(p.Groups))
-	for i, gid := range p.Groups {
-		gids[i] = int(gid)
-	}
+	gids := lists.Map(p.Groups, func(gid uint32) int { return int(gid) })
 	// Only root can change its groups; anybody may stay who they are.
 	if os.Geteuid() == 0 || os.Geteuid() != int(p.UID) {
 		if err := syscall.Setgroups(gids); err != nil {

@@ -6,6 +6,8 @@ import (
 	"slices"
 	"strings"
 	"time"
+
+	"github.com/corebox-os/corebox/pkg/base/lists"
 )
 
 // Dump returns the settings in force as `sshd -T` prints them, sorted by keyword. The host keys
@@ -29,14 +31,9 @@ func (s Settings) dump(key string) (values []string) {
 	case isAlgorithms:
 		return []string{strings.Join(s.Algorithms(key), ",")}
 	case key == "listenaddress":
-		for _, e := range s.Endpoints() {
-			values = append(values, e.addresses()...)
-		}
-		return values
+		return lists.FlatMap(s.Endpoints(), Endpoint.addresses)
 	case key == "subsystem":
-		for _, d := range s[key] {
-			values = append(values, strings.Join(d.Args, " "))
-		}
+		values = lists.Map(s[key], func(d Directive) string { return strings.Join(d.Args, " ") })
 		if !slices.ContainsFunc(s[key], func(d Directive) bool { return d.Args[0] == "sftp" }) {
 			values = append(values, "sftp /usr/bin/sftp-server")
 		}

@@ -11,6 +11,7 @@ import (
 	"golang.org/x/crypto/ssh"
 
 	"github.com/corebox-os/corebox/pkg/base/account"
+	"github.com/corebox-os/corebox/pkg/base/lists"
 	"github.com/corebox-os/corebox/pkg/login/authorized"
 )
 
@@ -110,12 +111,9 @@ func addressesAround(patterns []string) (list []netip.Addr) {
 // admit returns the grant that sshd would take for the user and the credential of another: the first that fits.
 func (a Administrators) admit(wanted grant, from netip.Addr, to netip.AddrPort) (grant, bool) {
 	login := Login{User: wanted.user.Name, Groups: GroupNames(a.DB, wanted.user), From: from, To: to}
-	for _, g := range a.grants(wanted.user, login) {
-		if g.credential == wanted.credential && (g.terms.From == nil || authorized.Matches(g.terms.From, from)) {
-			return g, true
-		}
-	}
-	return grant{}, false
+	return lists.Find(a.grants(wanted.user, login), func(g grant) bool {
+		return g.credential == wanted.credential && (g.terms.From == nil || authorized.Matches(g.terms.From, from))
+	})
 }
 
 func (a Administrators) allGrants() (all []grant) {

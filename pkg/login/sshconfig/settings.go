@@ -10,6 +10,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/corebox-os/corebox/pkg/base/lists"
 	"github.com/corebox-os/corebox/pkg/login/authorized"
 )
 
@@ -108,11 +109,7 @@ func (s Settings) Args(key string) []string {
 	if !k.is(repeats) {
 		return s[key][0].Args
 	}
-	var args []string
-	for _, d := range s[key] {
-		args = append(args, d.Args...)
-	}
-	return args
+	return lists.FlatMap(s[key], func(d Directive) []string { return d.Args })
 }
 
 // Value returns the first argument of a keyword, or "".
@@ -167,9 +164,7 @@ func (s Settings) Endpoints() []Endpoint {
 			network = "tcp6"
 		}
 		for _, port := range s.Args("port") {
-			if e := (Endpoint{network, net.JoinHostPort(host, cmp.Or(ownPort, port))}); !slices.Contains(list, e) {
-				list = append(list, e)
-			}
+			list = lists.AppendNew(list, Endpoint{network, net.JoinHostPort(host, cmp.Or(ownPort, port))})
 		}
 	}
 	return list

@@ -10,6 +10,7 @@ import (
 	"golang.org/x/crypto/ssh"
 
 	"github.com/corebox-os/corebox/pkg/base/account"
+	"github.com/corebox-os/corebox/pkg/base/lists"
 	"github.com/corebox-os/corebox/pkg/login/authorized"
 )
 
@@ -26,11 +27,7 @@ func (c Config) Ways(root fs.FS, db *account.Database, user account.User) (ways 
 	host := Host{Root: root, Files: root}
 	goOn := errors.New("the search is to try every address")
 	_ = c.search([]Login{{User: user.Name, Groups: GroupNames(db, user)}}, func(l Login) error {
-		for _, way := range host.ways(c.For(l), l, user) {
-			if !slices.Contains(ways, way) {
-				ways = append(ways, way)
-			}
-		}
+		ways = lists.AppendNew(ways, host.ways(c.For(l), l, user)...)
 		return goOn
 	})
 	return ways

@@ -222,17 +222,17 @@ func (c *connection) listen(name string, open func() (net.Listener, error)) (net
 	return listener, err
 }
 
-// unlisten closes the listener with a name and says whether there was one.
-func (c *connection) unlisten(name string) bool {
+// unlisten closes the listener with a name. It fails if there is none.
+func (c *connection) unlisten(name string) error {
 	c.Lock()
 	defer c.Unlock()
 	listener := c.listeners[name]
 	if listener == nil {
-		return false
+		return errors.New("nothing listens there")
 	}
 	delete(c.listeners, name)
 	listener.Close()
-	return true
+	return nil
 }
 
 func (c *connection) closeListeners() {

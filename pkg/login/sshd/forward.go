@@ -112,10 +112,7 @@ func (c *connection) serveRequest(r *ssh.Request) (reply []byte, err error) {
 		if err := ssh.Unmarshal(r.Payload, &port); err != nil {
 			return nil, err
 		}
-		if !c.unlisten(portName(port.Host, port.Port)) {
-			return nil, errors.New("nothing listens there")
-		}
-		return nil, nil
+		return nil, c.unlisten(portName(port.Host, port.Port))
 	case "streamlocal-forward@openssh.com":
 		if err := ssh.Unmarshal(r.Payload, &socket); err != nil {
 			return nil, err
@@ -125,10 +122,7 @@ func (c *connection) serveRequest(r *ssh.Request) (reply []byte, err error) {
 		if err := ssh.Unmarshal(r.Payload, &socket); err != nil {
 			return nil, err
 		}
-		if !c.unlisten(socket.Path) {
-			return nil, errors.New("nothing listens there")
-		}
-		return nil, nil
+		return nil, c.unlisten(socket.Path)
 	}
 	return nil, errUnknown
 }

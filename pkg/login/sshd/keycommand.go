@@ -16,6 +16,7 @@ import (
 
 	"golang.org/x/crypto/ssh"
 
+	"github.com/corebox-os/corebox/pkg/base/lists"
 	"github.com/corebox-os/corebox/pkg/login/session"
 	"github.com/corebox-os/corebox/pkg/login/sshconfig"
 )
@@ -49,10 +50,7 @@ func (d *doorman) runKeyCommand(keyword string, a admission, key ssh.PublicKey, 
 	ctx, cancel := context.WithTimeout(context.Background(), keyCommandTimeout)
 	defer cancel()
 	cmd := exec.CommandContext(ctx, program)
-	cmd.Args = words[:1:1]
-	for _, word := range words[1:] {
-		cmd.Args = append(cmd.Args, replacer.Replace(word))
-	}
+	cmd.Args = slices.Concat(words[:1], lists.Map(words[1:], replacer.Replace))
 	var output boundedBuffer
 	cmd.Env, cmd.Dir, cmd.Stdout, cmd.WaitDelay = runner.Environ(), "/", &output, time.Second
 	cmd.SysProcAttr = &syscall.SysProcAttr{Credential: &syscall.Credential{Uid: runner.UID, Gid: runner.GID, Groups: runner.Groups}}

@@ -56,13 +56,12 @@ func (s *Server) readStrictly(user account.User, name string, limit int64, allow
 			return nil, err
 		}
 		if at == home || at == root || at == "/" {
-			break
+			return text, nil
 		}
 		if info, err = os.Lstat(filepath.Dir(at)); err != nil {
 			return nil, err
 		}
 	}
-	return text, nil
 }
 
 // A keyFile is one source of a user's keys.

@@ -14,6 +14,7 @@ import (
 	"syscall"
 	"time"
 
+	"github.com/corebox-os/corebox/pkg/base/lists"
 	"github.com/corebox-os/corebox/pkg/login/internal/standby"
 	"github.com/corebox-os/corebox/pkg/login/lockout"
 	"github.com/corebox-os/corebox/pkg/login/lockout/survey"
@@ -170,10 +171,9 @@ func (s *Server) withLastSettings(refusal error) *Server {
 		if _, err := earlier.load().Split(sshconfig.Fatal); err != nil {
 			return nil
 		}
-		earlier.service.listening = nil
-		for _, port := range earlier.config.Global().Args("port") {
-			earlier.service.listening = append(earlier.service.listening, sshconfig.Endpoint{Network: "tcp", Address: ":" + port})
-		}
+		earlier.service.listening = lists.Map(earlier.config.Global().Args("port"), func(port string) sshconfig.Endpoint {
+			return sshconfig.Endpoint{Network: "tcp", Address: ":" + port}
+		})
 	default:
 		return nil
 	}

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/corebox-os/corebox/pkg/base/account"
+	"github.com/corebox-os/corebox/pkg/base/lists"
 )
 
 // A Caller is who runs sudo, where and when.
@@ -54,13 +55,10 @@ type Grant struct {
 var ErrPassword = errors.New("a password is required, and sudo asks for none")
 
 // rulesOf returns the rules for a caller, in order.
-func (p *Policy) rulesOf(c Caller) (rules []rule) {
-	for _, r := range p.rules {
-		if r.isCurrent(c.Now) && p.judge(userAlias, r.users, c.is) == allowed && p.judge(hostAlias, r.hosts, c.Host.is) == allowed {
-			rules = append(rules, r)
-		}
-	}
-	return rules
+func (p *Policy) rulesOf(c Caller) []rule {
+	return lists.Filter(p.rules, func(r rule) bool {
+		return r.isCurrent(c.Now) && p.judge(userAlias, r.users, c.is) == allowed && p.judge(hostAlias, r.hosts, c.Host.is) == allowed
+	})
 }
 
 func (r rule) isCurrent(now time.Time) bool {
@@ -99,8 +97,12 @@ func (r Request) fits(kind aliasKind) func(member) bool {
 }
 
 func (p *Policy) settingsOf(r Request) *settings {
+	return settingsAfter(p.defaultsOf(r))
+}
+
+func settingsAfter(lines []defaultsLine) *settings {
 	s := newSettings()
-	for _, line := range p.defaultsOf(r) {
+	for _, line := range lines {
 		for _, one := range line.settings {
 			s.apply(one)
 		}
@@ -296,16 +298,8 @@ func (p *Policy) unenforceable(decisive rule, r Request, s *settings) string {
 	if restriction == "" || !decisive.command.isAll() {
 		return restriction
 	}
-	specific := newSettings()
-	for _, line := range p.defaultsOf(r) {
-		if line.list == nil {
-			continue
-		}
-		for _, one := range line.settings {
-			specific.apply(one)
-		}
-	}
-	return decisive.unenforceable(specific)
+	specific := lists.Filter(p.defaultsOf(r), func(line defaultsLine) bool { return line.list != nil })
+	return decisive.unenforceable(settingsAfter(specific))
 }
 
 // unsupported names something in sudoers that we do not know how to apply to a request, or is "".

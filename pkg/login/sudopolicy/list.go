@@ -5,6 +5,8 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+
+	"github.com/corebox-os/corebox/pkg/base/lists"
 )
 
 // Validate says why a caller may not use sudo at all, as `sudo -v` and `sudo -l` ask.
@@ -32,9 +34,7 @@ func (p *Policy) List(c Caller) string {
 	}
 	var defaults []string
 	for _, line := range p.defaultsOf(Request{Caller: c}) {
-		for _, one := range line.settings {
-			defaults = append(defaults, one.String())
-		}
+		defaults = append(defaults, lists.Map(line.settings, setting.String)...)
 	}
 	text := ""
 	if defaults != nil {

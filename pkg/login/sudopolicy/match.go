@@ -91,13 +91,8 @@ type Person struct {
 
 // PersonOf looks up the groups of a user.
 func PersonOf(db *account.Database, user account.User) Person {
-	person := Person{User: user}
-	for _, g := range db.Groups {
-		if g.GID == user.GID || slices.Contains(g.Members, user.Name) {
-			person.Groups = append(person.Groups, g)
-		}
-	}
-	return person
+	isMember := func(g account.Group) bool { return g.GID == user.GID || slices.Contains(g.Members, user.Name) }
+	return Person{User: user, Groups: lists.Filter(db.Groups, isMember)}
 }
 
 // is reports whether a member names the person. There are no netgroups or foreign groups.

@@ -7,6 +7,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/corebox-os/corebox/pkg/base/lists"
 	"github.com/corebox-os/corebox/pkg/login/sudopolicy"
 )
 
@@ -20,11 +21,7 @@ type Rule struct {
 // Parse returns the rules of a file, and its Defaults and include lines, which have no effect.
 func Parse(text string) (rules []Rule, unused []string) {
 	for _, entry := range sudopolicy.Outline(text) {
-		parts := strings.Split(entry.Text, ",")
-		for i := range parts {
-			parts[i] = strings.TrimSpace(parts[i])
-		}
-		line := strings.Join(parts, ",")
+		line := strings.Join(lists.Map(strings.Split(entry.Text, ","), strings.TrimSpace), ",")
 		switch {
 		case line == "", line == "@includedir /etc/sudoers.d":
 		case strings.HasPrefix(line, "Defaults"), strings.HasPrefix(line, "@include"):

@@ -12,6 +12,7 @@ import (
 	"path/filepath"
 
 	"github.com/corebox-os/corebox/pkg/base/hostnet"
+	"github.com/corebox-os/corebox/pkg/base/lists"
 	"github.com/corebox-os/corebox/pkg/login/lockout"
 )
 
@@ -52,11 +53,8 @@ func NoteLogin(root string, from, to netip.AddrPort) (ended func(), err error) {
 }
 
 // Logins returns hostnet.Logins with their interfaces. Without a network, those are not known.
-func Logins(root string, network *hostnet.Network) (all []lockout.Login) {
-	for _, c := range hostnet.Logins(root) {
-		all = append(all, loginOf(c, cmp.Or(network, new(hostnet.Network))))
-	}
-	return all
+func Logins(root string, network *hostnet.Network) []lockout.Login {
+	return lists.Map(hostnet.Logins(root), func(c hostnet.Connection) lockout.Login { return loginOf(c, cmp.Or(network, new(hostnet.Network))) })
 }
 
 // LastLogin returns the last login, if there is one, for a boot after an edit that nothing has checked.
