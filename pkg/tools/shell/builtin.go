@@ -116,11 +116,17 @@ func letters(args []string, known string) (map[rune]bool, []string, error) {
 	return flags, rest, err
 }
 
+// afterDashes drops a "--" before the operands.
+func afterDashes(args []string) []string {
+	if len(args) > 0 && args[0] == "--" {
+		return args[1:]
+	}
+	return args
+}
+
 // number reads the one operand of exit, return, break and shift.
 func (sh *Shell) number(name string, args []string, or int) (int, bool) {
-	if len(args) > 0 && args[0] == "--" {
-		args = args[1:]
-	}
+	args = afterDashes(args)
 	if len(args) == 0 {
 		return or, true
 	}
@@ -187,10 +193,7 @@ func shiftBuiltin(sh *Shell, args []string) int {
 }
 
 func (sh *Shell) evalBuiltin(args []string) int {
-	if len(args) > 0 && args[0] == "--" {
-		args = args[1:]
-	}
-	return sh.nested(func() { sh.runText(strings.Join(args, " ")) })
+	return sh.nested(func() { sh.runText(strings.Join(afterDashes(args), " ")) })
 }
 
 // nested runs source within a running statement.
@@ -225,9 +228,7 @@ func (sh *Shell) evaluate(source string, redirs []*syntax.Redirect) {
 }
 
 func (sh *Shell) sourceBuiltin(args []string) int {
-	if len(args) > 0 && args[0] == "--" {
-		args = args[1:]
-	}
+	args = afterDashes(args)
 	if len(args) == 0 {
 		return sh.fail(".", errors.New("missing file name"))
 	}
@@ -293,12 +294,11 @@ func (sh *Shell) execBuiltin(args []string) int {
 	}
 	path, err := sh.find(args[0])
 	if err != nil {
-		code := sh.notFound(syntax.Pos{}, args[0], err)
-		sh.status = code
+		sh.status = sh.notFound(syntax.Pos{}, args[0], err)
 		if !sh.shared.interactive {
 			sh.flow = exiting
 		}
-		return code
+		return sh.status
 	}
 	if name := values['a']; name != "" {
 		args[0] = sh.processName(name, path)
@@ -309,13 +309,12 @@ func (sh *Shell) execBuiltin(args []string) int {
 	if flags['c'] {
 		sh.vars, sh.funcs = newVars(nil), map[string]*function{}
 	}
-	if !sh.inline {
+	if sh.inline {
+		sh.traps = traps{}
+		sh.runProgram(syntax.Pos{}, path, args)
+	} else {
 		sh.replace(syntax.Pos{}, path, args)
-		sh.flow = exiting
-		return sh.status
 	}
-	sh.traps = traps{}
-	sh.runProgram(syntax.Pos{}, path, args)
 	sh.flow = exiting
 	return sh.status
 }

@@ -16,6 +16,7 @@ import (
 	"mvdan.cc/sh/v3/syntax"
 
 	"github.com/corebox-os/corebox/pkg/base/tty"
+	"github.com/corebox-os/corebox/pkg/tools/printf"
 )
 
 // echoBuiltin prints as the program echo does: escapes only with -e.
@@ -35,7 +36,7 @@ func echoBuiltin(sh *Shell, args []string) int {
 	text := strings.Join(args, " ")
 	if escapes {
 		var stopped bool
-		if text, stopped = unescapeAll(text); stopped {
+		if text, stopped = printf.BashUnescape(text); stopped {
 			end = ""
 		}
 	}
@@ -56,10 +57,7 @@ func printfBuiltin(sh *Shell, args []string) int {
 	if len(args) > 1 && strings.HasPrefix(args[0], "-v") && syntax.ValidName(args[0][2:]) {
 		return sh.printfTo(args[0][2:], args[1:])
 	}
-	if len(args) > 0 && args[0] == "--" {
-		args = args[1:]
-	}
-	text, err := formatIn(sh.zone, args)
+	text, err := formatIn(sh.zone, afterDashes(args))
 	if err != nil {
 		sh.write(1, text)
 		return min(sh.fail("printf", err), 1)
@@ -68,10 +66,7 @@ func printfBuiltin(sh *Shell, args []string) int {
 }
 
 func (sh *Shell) printfTo(name string, args []string) int {
-	if len(args) > 0 && args[0] == "--" {
-		args = args[1:]
-	}
-	text, err := formatIn(sh.zone, args)
+	text, err := formatIn(sh.zone, afterDashes(args))
 	if err == nil {
 		err = sh.setString(name, text)
 	}

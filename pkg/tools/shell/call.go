@@ -241,7 +241,7 @@ func (sh *Shell) program(pos syntax.Pos, args []string) {
 		sh.status = sh.notFound(pos, args[0], err)
 		return
 	}
-	if sh.replaceable && !sh.inline && len(sh.traps) == 0 && sh.shared.tty == nil && sh.jobs.empty() {
+	if sh.replaceable && !sh.inline && len(sh.traps) == 0 && sh.shared.tty == nil && len(sh.jobs.list) == 0 {
 		sh.replace(pos, path, args)
 		return
 	}

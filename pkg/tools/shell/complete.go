@@ -3,6 +3,7 @@ package shell
 import (
 	"cmp"
 	"os"
+	"path"
 	"slices"
 	"strings"
 
@@ -72,10 +73,7 @@ func (sh *Shell) completeFile(word string, programs bool) []string {
 	} else {
 		word = unescape(word)
 	}
-	folder, base := "", word
-	if i := strings.LastIndexByte(word, '/'); i >= 0 {
-		folder, base = word[:i+1], word[i+1:]
-	}
+	folder, base := path.Split(word)
 	search := folder
 	if rest, ok := strings.CutPrefix(folder, "~/"); ok {
 		search = sh.value("HOME") + "/" + rest

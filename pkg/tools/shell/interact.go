@@ -1,6 +1,7 @@
 package shell
 
 import (
+	"cmp"
 	"errors"
 	"io"
 	"os"
@@ -156,10 +157,8 @@ func (sh *Shell) promptEscape(text string, i *int) string {
 }
 
 func (sh *Shell) user() string {
-	for _, name := range []string{"USER", "LOGNAME"} {
-		if user := sh.value(name); user != "" {
-			return user
-		}
+	if user := cmp.Or(sh.value("USER"), sh.value("LOGNAME")); user != "" {
+		return user
 	}
 	if os.Geteuid() == 0 {
 		return "root"

@@ -84,9 +84,6 @@ type jobs struct {
 	collected []*job // the last ones that `wait` removed, whose exit codes can be asked for again
 }
 
-func (j *jobs) lastPid() int { return j.pid }
-func (j *jobs) empty() bool  { return len(j.list) == 0 }
-
 func (j *jobs) add(new *job) *job {
 	new.owner, new.number = j, 1
 	if n := len(j.list); n > 0 {
@@ -375,9 +372,7 @@ func killBuiltin(sh *Shell, args []string) int {
 			return min(sh.fail("kill", fmt.Errorf("cannot send %s: there is no such signal; 'kill -l' lists them", name)), 1)
 		}
 	}
-	if len(args) > 0 && args[0] == "--" {
-		args = args[1:]
-	}
+	args = afterDashes(args)
 	if len(args) == 0 {
 		return sh.fail("kill", errors.New("missing process ID or job, as in 'kill %1'"))
 	}

@@ -9,6 +9,7 @@ import (
 	"mvdan.cc/sh/v3/syntax"
 
 	"github.com/corebox-os/corebox/pkg/base/glob"
+	"github.com/corebox-os/corebox/pkg/base/lists"
 )
 
 // A pattern is a compiled shell pattern (POSIX, 2.13), with bash's groups such as @(a|b).
@@ -100,9 +101,7 @@ func specialTerm(source string) (t term, size int) {
 	t.op = source[0]
 	if strings.HasPrefix(source[1:], "(") && strings.IndexByte("?*+@!", t.op) >= 0 {
 		if alternatives, size := splitGroup(source); size > 0 {
-			for _, alternative := range alternatives {
-				t.alternatives = append(t.alternatives, compilePattern(alternative))
-			}
+			t.alternatives = lists.Map(alternatives, compilePattern)
 			return t, size
 		}
 	}

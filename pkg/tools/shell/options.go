@@ -58,10 +58,8 @@ func (o *options) String() string {
 }
 
 func (o *options) byName(name string, from, to int) (*bool, error) {
-	for i := from; i < to; i++ {
-		if optionNames[i] == name {
-			return &o[i], nil
-		}
+	if i := slices.Index(optionNames[from:to], name); i >= 0 {
+		return &o[from+i], nil
 	}
 	return nil, fmt.Errorf("there is no option %q", name)
 }

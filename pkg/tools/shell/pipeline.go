@@ -11,6 +11,8 @@ import (
 
 	"golang.org/x/sys/unix"
 	"mvdan.cc/sh/v3/syntax"
+
+	"github.com/corebox-os/corebox/pkg/base/lists"
 )
 
 // An element is one command of a pipeline. |& sends its errors along.
@@ -141,11 +143,7 @@ func (sh *Shell) controlled(cm *syntax.BinaryCmd, list []element, subs []*Shell)
 	if len(j.processes) > 0 {
 		j.group = g.id
 		if sh.status = sh.waitFor(j); j.ended() {
-			var codes []int
-			for _, p := range j.processes {
-				codes = append(codes, p.exitCode())
-			}
-			sh.pipelineEnded(codes)
+			sh.pipelineEnded(lists.Map(j.processes, (*process).exitCode))
 		}
 	}
 }

@@ -2,6 +2,7 @@ package shell
 
 import (
 	"bufio"
+	"cmp"
 	"errors"
 	"strings"
 	"time"
@@ -29,14 +30,8 @@ func formatIn(zone func() *time.Location, args []string) (string, error) {
 		},
 	}
 	err := errors.Join(p.Print(args[0], args[1:]), p.Out.Flush())
-	if err == nil {
-		err = warning
-	}
-	return text.String(), err
+	return text.String(), cmp.Or(err, warning)
 }
-
-// unescapeAll replaces the escapes of `echo -e`. stopped reports a \c.
-func unescapeAll(s string) (text string, stopped bool) { return printf.BashUnescape(s) }
 
 // escape takes one escape of $'...' or of a prompt from the start of s.
 func escape(s string) (text, rest string) {

@@ -340,13 +340,10 @@ func withoutTabs(parts []syntax.WordPart) []syntax.WordPart {
 // quoted reports whether any part of a here-document's delimiter is quoted: its text is
 // then taken as it stands.
 func quoted(word *syntax.Word) bool {
-	for _, part := range word.Parts {
+	return slices.ContainsFunc(word.Parts, func(part syntax.WordPart) bool {
 		lit, ok := part.(*syntax.Lit)
-		if !ok || strings.Contains(lit.Value, `\`) {
-			return true
-		}
-	}
-	return false
+		return !ok || strings.Contains(lit.Value, `\`)
+	})
 }
 
 // write prints to one of the shell's descriptors. A reader that is gone ends the shell

@@ -1,6 +1,7 @@
 package shell
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"strconv"
@@ -320,11 +321,7 @@ func (sh *Shell) selectLoop(name string, items []string, do []*syntax.Stmt) {
 				sh.write(2, fmt.Sprintf("%d) %s\n", i+1, item))
 			}
 		}
-		prompt := "#? "
-		if ps3 := sh.value("PS3"); ps3 != "" {
-			prompt = ps3
-		}
-		sh.write(2, prompt)
+		sh.write(2, cmp.Or(sh.value("PS3"), "#? "))
 		line, ok := sh.readLine('\n', -1, true)
 		if !ok {
 			sh.status = 1

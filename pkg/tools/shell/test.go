@@ -55,8 +55,7 @@ func (t *tester) all() (bool, error) {
 	case (len(a) == 3 || len(a) == 4) && a[0] == "(" && a[len(a)-1] == ")":
 		return (&tester{t.sh, a[1 : len(a)-1]}).all()
 	case (len(a) == 2 || len(a) == 4 || len(a) == 3) && a[0] == "!":
-		rest := tester{t.sh, a[1:]}
-		ok, err := rest.all()
+		ok, err := (&tester{t.sh, a[1:]}).all()
 		return !ok, err
 	case len(a) == 2:
 		if !unaryOperator(a[0]) {

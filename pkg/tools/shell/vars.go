@@ -157,44 +157,41 @@ func (e environ) Get(name string) expand.Variable {
 	if v := e.vars.get(name); v.Declared() {
 		return v
 	}
-	value := func(s string) expand.Variable {
-		return expand.Variable{Set: true, Kind: expand.String, Str: s}
-	}
 	switch name {
 	case "#":
-		return value(strconv.Itoa(len(e.params)))
+		return stringVariable(strconv.Itoa(len(e.params)))
 	case "@", "*":
 		return expand.Variable{Set: true, Kind: expand.Indexed, List: slices.Concat([]string{}, e.params)}
 	case "?":
-		return value(strconv.Itoa(e.status))
+		return stringVariable(strconv.Itoa(e.status))
 	case "-":
 		if e.shared.Prompts {
-			return value(e.opts.String() + "i")
+			return stringVariable(e.opts.String() + "i")
 		}
-		return value(e.opts.String())
+		return stringVariable(e.opts.String())
 	case "$":
-		return value(strconv.Itoa(e.shared.pid))
+		return stringVariable(strconv.Itoa(e.shared.pid))
 	case "!":
-		if pid := e.jobs.lastPid(); pid != 0 {
-			return value(strconv.Itoa(pid))
+		if pid := e.jobs.pid; pid != 0 {
+			return stringVariable(strconv.Itoa(pid))
 		}
 	case "0":
-		return value(e.name)
+		return stringVariable(e.name)
 	case "LINENO":
-		return value(strconv.Itoa(int(e.line)))
+		return stringVariable(strconv.Itoa(int(e.line)))
 	case "PPID":
-		return value(strconv.Itoa(os.Getppid()))
+		return stringVariable(strconv.Itoa(os.Getppid()))
 	case "RANDOM":
-		return value(strconv.Itoa(rand.IntN(1 << 15)))
+		return stringVariable(strconv.Itoa(rand.IntN(1 << 15)))
 	case "SECONDS":
-		return value(strconv.Itoa(e.seconds + int(time.Since(e.secondsSince).Seconds())))
+		return stringVariable(strconv.Itoa(e.seconds + int(time.Since(e.secondsSince).Seconds())))
 	case "EPOCHSECONDS":
-		return value(strconv.FormatInt(time.Now().Unix(), 10))
+		return stringVariable(strconv.FormatInt(time.Now().Unix(), 10))
 	case "UID", "EUID":
-		return value(strconv.Itoa(os.Geteuid()))
+		return stringVariable(strconv.Itoa(os.Geteuid()))
 	}
 	if n, err := strconv.Atoi(name); err == nil && n > 0 && n <= len(e.params) {
-		return value(e.params[n-1])
+		return stringVariable(e.params[n-1])
 	}
 	return e.bashVariable(name)
 }
