@@ -2,6 +2,7 @@ package archive
 
 import (
 	"archive/tar"
+	"cmp"
 	"errors"
 	"fmt"
 	"io"
@@ -93,10 +94,7 @@ func Clean(name string) (string, error) {
 	if slices.Contains(strings.Split(name, "/"), "..") {
 		return "", ErrOutside
 	}
-	if name = strings.TrimPrefix(path.Clean("/"+name), "/"); name == "" {
-		name = "."
-	}
-	return name, nil
+	return cmp.Or(strings.TrimPrefix(path.Clean("/"+name), "/"), "."), nil
 }
 
 // parent opens the directory that holds name and makes it when it is missing.
@@ -286,19 +284,14 @@ func (e *Extractor) finishFolder(h *tar.Header) error {
 	if err != nil {
 		return err
 	}
-	if name == "." {
-		dir, err := e.open(".")
-		if err != nil {
-			return err
-		}
-		defer dir.Close()
-		return e.finish(dir.fd(), ".", h)
-	}
 	dir, err := e.open(path.Dir(name))
 	if err != nil {
 		return err
 	}
 	defer dir.Close()
+	if name == "." {
+		return e.finish(dir.fd(), ".", h)
+	}
 	var now unix.Stat_t
 	if err := unix.Fstatat(dir.fd(), path.Base(name), &now, unix.AT_SYMLINK_NOFOLLOW); err != nil || now.Mode&unix.S_IFMT != unix.S_IFDIR {
 		return err // a later member took its place

@@ -120,13 +120,11 @@ func (f Format) NewWriter(w io.Writer, level, threads int) (io.WriteCloser, erro
 	case Plain:
 		return nopCloser{w}, nil
 	case Gzip:
-		if level == 0 {
-			level = 6
-		}
+		level = min(cmp.Or(level, 6), 9)
 		if threads == 1 {
-			return gzip.NewWriterLevel(w, min(level, 9))
+			return gzip.NewWriterLevel(w, level)
 		}
-		z, err := pgzip.NewWriterLevel(w, min(level, 9))
+		z, err := pgzip.NewWriterLevel(w, level)
 		if err == nil && threads > 1 {
 			err = z.SetConcurrency(1<<20, threads)
 		}
@@ -135,10 +133,7 @@ func (f Format) NewWriter(w io.Writer, level, threads int) (io.WriteCloser, erro
 		// The level chooses the size of the dictionary, from 1 to 64 MiB.
 		return xz.WriterConfig{DictCap: 1 << (17 + min(max(cmp.Or(level, 6), 3), 9))}.NewWriter(w)
 	case Zstd:
-		if level == 0 {
-			level = 3
-		}
-		options := []zstd.EOption{zstd.WithEncoderLevel(zstd.EncoderLevelFromZstd(level))}
+		options := []zstd.EOption{zstd.WithEncoderLevel(zstd.EncoderLevelFromZstd(cmp.Or(level, 3)))}
 		if threads > 0 {
 			options = append(options, zstd.WithEncoderConcurrency(threads))
 		}

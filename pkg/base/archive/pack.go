@@ -2,6 +2,7 @@ package archive
 
 import (
 	"archive/tar"
+	"cmp"
 	"errors"
 	"fmt"
 	"io"
@@ -50,15 +51,17 @@ type Packer struct {
 // Pack writes a whole archive of file, under name. What cannot be read is an error. edit changes
 // what is recorded of a file; it may be nil.
 func Pack(w io.Writer, file, name string, edit func(*tar.Header)) error {
+	return packWhole(w, &Packer{Edit: edit}, file, name)
+}
+
+func packWhole(w io.Writer, p *Packer, file, name string) error {
 	var failed error
-	out := tar.NewWriter(w)
-	p := &Packer{Writer: out, Xattrs: true, Numeric: true, Edit: edit, Fail: func(file string, err error) {
-		failed = errors.Join(failed, fmt.Errorf("%s: %w", file, err))
-	}}
+	p.Writer, p.Xattrs, p.Numeric = tar.NewWriter(w), true, true
+	p.Fail = func(file string, err error) { failed = errors.Join(failed, fmt.Errorf("%s: %w", file, err)) }
 	if err := p.Add(file, name); err != nil {
 		return err
 	}
-	return errors.Join(failed, out.Close())
+	return errors.Join(failed, p.Writer.Close())
 }
 
 // A source is a file to pack. It is reached from its open directory, so a tree may be deeper than a path can be long.
@@ -288,9 +291,5 @@ func MemberName(file string) string {
 	if i := strings.LastIndex("/"+name+"/", "/../"); i >= 0 {
 		name = name[min(i+3, len(name)):]
 	}
-	name = strings.TrimLeft(name, "/")
-	if name == "" {
-		return "."
-	}
-	return name
+	return cmp.Or(strings.TrimLeft(name, "/"), ".")
 }

@@ -23,17 +23,7 @@ const maxExtents = 20_000
 const tarBlock = 512
 
 // PackSparse is Pack with holes left out, as in GNU tar's sparse format 1.0.
-func PackSparse(w io.Writer, file, name string) error {
-	var failed error
-	out := tar.NewWriter(w)
-	p := &Packer{Writer: out, Raw: w, Xattrs: true, Numeric: true, Fail: func(file string, err error) {
-		failed = errors.Join(failed, fmt.Errorf("%s: %w", file, err))
-	}}
-	if err := p.Add(file, name); err != nil {
-		return err
-	}
-	return errors.Join(failed, out.Close())
-}
+func PackSparse(w io.Writer, file, name string) error { return packWhole(w, &Packer{Raw: w}, file, name) }
 
 // extents returns where a file of the given size has data. ok is false if it has no holes or
 // the file system cannot tell. Of too many holes the smallest are treated as data.

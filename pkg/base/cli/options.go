@@ -35,8 +35,7 @@ func (c *Call) Options(operands, example string) *Options {
 
 // Flag declares a switch. short or long may be zero, not both.
 func (o *Options) Flag(value *bool, short rune, long, help string) {
-	o.set.FlagLong(value, long, short)
-	o.help = append(o.help, optionHelp{optionNames(short, long, ""), help})
+	o.Value(value, short, long, "", help)
 }
 
 // Value declares an option with an argument, which help calls arg. value points to a

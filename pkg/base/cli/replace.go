@@ -3,6 +3,7 @@
 package cli
 
 import (
+	"cmp"
 	"errors"
 	"io/fs"
 	"os"
@@ -35,10 +36,7 @@ func FindProgram(name string) (string, error) {
 		return name, nil
 	}
 	for _, dir := range filepath.SplitList(os.Getenv("PATH")) {
-		if dir == "" {
-			dir = "."
-		}
-		if path := dir + "/" + name; executable(path) == nil {
+		if path := cmp.Or(dir, ".") + "/" + name; executable(path) == nil {
 			return path, nil
 		}
 	}

@@ -92,10 +92,7 @@ func (s Site) write(ctx context.Context, name string, data []byte, options minio
 		_, err := s.client.PutObject(ctx, s.name, s.prefix+name, bytes.NewReader(data), int64(len(data)), options)
 		response := minio.ToErrorResponse(err)
 		isThrottled := response.StatusCode == http.StatusTooManyRequests || response.Code == "SlowDown"
-		if !isThrottled || retries == 0 {
-			return err
-		}
-		if !clock.Sleep(ctx, time.Second) {
+		if !isThrottled || retries == 0 || !clock.Sleep(ctx, time.Second) {
 			return err
 		}
 	}

@@ -118,7 +118,7 @@ func (in lineInput) Read(p []byte) (int, error) {
 		return n, nil
 	}
 	for n := range p {
-		if _, err := readByte(f.fd, p[n:n+1]); err != nil {
+		if err := readByte(f.fd, p[n:n+1]); err != nil {
 			if n > 0 {
 				return n, nil
 			}
@@ -131,17 +131,14 @@ func (in lineInput) Read(p []byte) (int, error) {
 	return len(p), nil
 }
 
-func readByte(fd int, p []byte) (int, error) {
+func readByte(fd int, p []byte) error {
 	for {
 		n, err := unix.Read(fd, p[:1])
-		switch {
-		case err == unix.EINTR:
-		case err != nil:
-			return 0, err
-		case n == 0:
-			return 0, io.EOF
-		default:
-			return n, nil
+		if err == nil && n == 0 {
+			return io.EOF
+		}
+		if err != unix.EINTR {
+			return err
 		}
 	}
 }

@@ -5,6 +5,8 @@ import (
 	"strings"
 
 	ucli "github.com/urfave/cli/v2"
+
+	"github.com/corebox-os/corebox/pkg/base/lists"
 )
 
 // Cobra rearranges a command line that was written for a program made with spf13/cobra.
@@ -138,12 +140,7 @@ func (l level) wantsHelp() bool {
 }
 
 func (l level) flag(name string) ucli.Flag {
-	for _, flag := range l.flags {
-		if slices.Contains(flag.Names(), name) {
-			return flag
-		}
-	}
-	return nil
+	return lists.First(l.flags, func(flag ucli.Flag) bool { return slices.Contains(flag.Names(), name) })
 }
 
 // take puts the option arg, and the value that follows it in rest, to the innermost verb

@@ -9,6 +9,7 @@ import (
 	ucli "github.com/urfave/cli/v2"
 
 	"github.com/corebox-os/corebox/pkg/base/cli"
+	"github.com/corebox-os/corebox/pkg/base/lists"
 )
 
 // Completion returns a script that makes a shell complete the verbs and options of app,
@@ -49,11 +50,7 @@ func menus(app *ucli.App) []menu {
 // known lists the sequences of verbs. The scripts skip every word that continues none of them,
 // such as the value of an option.
 func known(all []menu, separator string) string {
-	var quoted []string
-	for _, l := range all {
-		quoted = append(quoted, strconv.Quote(l.typed))
-	}
-	return strings.Join(quoted, separator)
+	return strings.Join(lists.Map(all, func(l menu) string { return strconv.Quote(l.typed) }), separator)
 }
 
 func bash(app *ucli.App, name string) string {
@@ -81,11 +78,7 @@ complete -o default -F %s %s
 }
 
 func options(flags []ucli.Flag) []string {
-	var names []string
-	for _, flag := range flags {
-		names = append(names, "--"+flag.Names()[0])
-	}
-	return names
+	return lists.Map(flags, func(flag ucli.Flag) string { return "--" + flag.Names()[0] })
 }
 
 func fish(app *ucli.App, name string) string {
