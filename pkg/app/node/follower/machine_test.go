@@ -21,7 +21,7 @@ import (
 func TestTheCauseOfAStoredTrialReachesTheRollout(t *testing.T) {
 	for stored, cause := range map[string]errcode.Cause{
 		`{"id": "1", "failure": "it is broken", "cause": {"code": "crashed", "service": "db"}}`: {Code: errcode.Crashed, Service: "db"},
-		`{"id": "1", "failure": "service db has exited with code 1"}`:                           {Code: errcode.Other}, // by 0.9.0
+		`{"id": "1", "failure": "service db has exited with code 1"}`:                           {Code: errcode.Other},
 	} {
 		node := &provision.Node{Root: t.TempDir(), Log: io.Discard}
 		file := filepath.Join(node.Root, "var/lib/corebox/config/trial.json")
