@@ -171,6 +171,7 @@ func (n *node) reboot() {
 			isPermitted := clock.Sleep(b.ctx, drainTime) && b.asker.Ask(b.ctx, permit.Reboot, false) == nil
 			n.step(b.ctx, 0, func() {
 				if isPermitted {
+					n.f.hasLostCanary = n.f.hasLostCanary || n.isCanaryOfRelease()
 					n.shutDown("an operator", false)
 				} else {
 					n.drain(drainer.Restart, false)
@@ -178,4 +179,10 @@ func (n *node) reboot() {
 			})
 		}
 	})
+}
+
+func (n *node) isCanaryOfRelease() bool {
+	key := upgrades.Courses.At(upgrades.Release)
+	course, _ := key.Decode(n.f.store.Get(string(key)).GetValue())
+	return course.Batch.HasCanary(n.Name) && !n.isActive
 }

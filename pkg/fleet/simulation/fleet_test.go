@@ -70,16 +70,17 @@ type fleet struct {
 	began    time.Time
 	onlookers
 
-	mu        sync.Mutex // guards the rest, and all nodes
-	nodes     []*node
-	byName    map[string]*node
-	conns     []*kvtest.Conn
-	contents  map[string]content // by a commit, the text of a config, the ID of a definition, or a version
-	head      string             // of the repository
-	tag       string             // the digest that site's tag stands for
-	serial    int
-	isFounded bool                 // each service has all its instances
-	tried     map[string][]attempt // by the ID of a bad content
+	mu            sync.Mutex // guards the rest, and all nodes
+	nodes         []*node
+	byName        map[string]*node
+	conns         []*kvtest.Conn
+	contents      map[string]content // by a commit, the text of a config, the ID of a definition, or a version
+	head          string             // of the repository
+	tag           string             // the digest that site's tag stands for
+	serial        int
+	hasLostCanary bool                 // an operator has rebooted that of a release, which halts it
+	isFounded     bool                 // each service has all its instances
+	tried         map[string][]attempt // by the ID of a bad content
 }
 
 // onlookers have a lock of their own, because the store calls them under its own.

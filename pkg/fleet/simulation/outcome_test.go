@@ -49,6 +49,7 @@ func (f *fleet) unsettled(mustSucceed bool) string {
 
 	f.mu.Lock()
 	defer f.mu.Unlock()
+	mustSucceed = mustSucceed && !f.hasLostCanary
 	if followed.Applied.ID != f.head {
 		return "the repository's head is not applied"
 	}
