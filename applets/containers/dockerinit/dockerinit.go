@@ -20,12 +20,9 @@ import (
 func Main(c *cli.Call) error {
 	o := c.Options("PROGRAM [ARGUMENT...]", "docker-init -- httpd -f")
 	o.StopAtOperand()
-	command, err := o.Parse()
+	command, err := o.ParseSome("program")
 	if err != nil {
 		return err
-	}
-	if len(command) == 0 {
-		return cli.Usagef("missing program; see 'docker-init --help'")
 	}
 	path, err := cli.FindProgram(command[0])
 	if err != nil {

@@ -43,12 +43,9 @@ func Dirname(c *cli.Call) error {
 	var zero bool
 	o := c.Options("PATH...", `cd "$(dirname "$0")"`)
 	o.Flag(&zero, 'z', "zero", "end each line with a NUL, not a newline")
-	paths, err := o.Parse()
+	paths, err := o.ParseSome("path")
 	if err != nil {
 		return err
-	}
-	if len(paths) == 0 {
-		return cli.Usagef("missing path; see 'dirname --help'")
 	}
 	for _, path := range paths {
 		c.Out.WriteString(before(path) + end(zero))

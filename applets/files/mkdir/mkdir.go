@@ -28,12 +28,9 @@ func Main(c *cli.Call) error {
 	o.Flag(&m.parents, 'p', "parents", "create parent directories as needed; no error if one exists")
 	o.Value(&mode, 'm', "mode", "MODE", "set the mode, as chmod does")
 	o.Flag(&m.verbose, 'v', "verbose", "print each directory created")
-	dirs, err := o.Parse()
+	dirs, err := o.ParseSome("directory")
 	if err != nil {
 		return err
-	}
-	if len(dirs) == 0 {
-		return cli.Usagef("missing directory; see 'mkdir --help'")
 	}
 	if mode != "" {
 		if m.mode, err = filemode.Parse(mode); err != nil {

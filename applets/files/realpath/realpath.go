@@ -23,12 +23,9 @@ func Main(c *cli.Call) error {
 	o.Flag(&quiet, 'q', "quiet", "suppress errors about unresolvable paths")
 	o.Value(&relativeTo, 0, "relative-to", "DIR", "print paths relative to DIR")
 	o.Value(&relativeBase, 0, "relative-base", "DIR", "print paths below DIR relative to it")
-	paths, err := o.Parse()
+	paths, err := o.ParseSome("path")
 	if err != nil {
 		return err
-	}
-	if len(paths) == 0 {
-		return cli.Usagef("missing path; see 'realpath --help'")
 	}
 	resolve := func(path string) (string, error) {
 		if !strip {
@@ -77,12 +74,9 @@ func Readlink(c *cli.Call) error {
 	o.Flag(&zero, 'z', "zero", "end each line with a NUL, not a newline")
 	o.Flag(&quiet, 'q', "quiet", "suppress errors (default)")
 	o.Flag(&verbose, 'v', "verbose", "report errors")
-	paths, err := o.Parse()
+	paths, err := o.ParseSome("path")
 	if err != nil {
 		return err
-	}
-	if len(paths) == 0 {
-		return cli.Usagef("missing path; see 'readlink --help'")
 	}
 	for _, path := range paths {
 		read := os.Readlink

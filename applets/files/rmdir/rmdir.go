@@ -18,12 +18,9 @@ func Main(c *cli.Call) error {
 	o.Flag(&parents, 'p', "parents", "also remove the named parent directories")
 	o.Flag(&verbose, 'v', "verbose", "print the name of each directory removed")
 	o.Flag(&ignore, 0, "ignore-fail-on-non-empty", "ignore directories that are not empty")
-	dirs, err := o.Parse()
+	dirs, err := o.ParseSome("directory")
 	if err != nil {
 		return err
-	}
-	if len(dirs) == 0 {
-		return cli.Usagef("missing directory; see 'rmdir --help'")
 	}
 	for _, dir := range dirs {
 		for {

@@ -25,12 +25,9 @@ func Main(c *cli.Call) error {
 	o.Flag(&terse, 't', "terse", "print everything on one line")
 	o.Value(&format, 'c', "format", "FORMAT", "print FORMAT and a newline: %n name, %s size, %a mode, %U user, %y modification time, ...")
 	o.Value(&escaped, 0, "printf", "FORMAT", "print FORMAT, interpreting \\n, without a trailing newline")
-	files, err := o.Parse()
+	files, err := o.ParseSome("file")
 	if err != nil {
 		return err
-	}
-	if len(files) == 0 {
-		return cli.Usagef("missing file; see 'stat --help'")
 	}
 	names := &owner.Names{}
 	for _, name := range files {

@@ -27,12 +27,9 @@ func Main(c *cli.Call) error {
 	o.Value(&stamp, 't', "", "[[CC]YY]MMDDhhmm[.ss]", "set the time to this stamp")
 	o.Value(&reference, 'r', "reference", "FILE", "use the times of FILE")
 	o.Flag(&links, 'h', "no-dereference", "set the times of symlinks themselves; implies -c")
-	files, err := o.Parse()
+	files, err := o.ParseSome("file")
 	if err != nil {
 		return err
-	}
-	if len(files) == 0 {
-		return cli.Usagef("missing file; see 'touch --help'")
 	}
 	switch which {
 	case "":

@@ -38,12 +38,9 @@ func Main(c *cli.Call) error {
 	o.Flag(&p.noFork, 'F', "no-fork", "run the program without forking")
 	o.Value(&p.command, 'c', "command", "COMMAND", "run this command with the shell")
 	o.Flag(&p.verbose, 0, "verbose", "print details")
-	operands, err := o.Parse()
+	operands, err := o.ParseSome("file")
 	if err != nil {
 		return err
-	}
-	if len(operands) == 0 {
-		return cli.Usagef("missing file; see 'flock --help'")
 	}
 	argv := operands[1:]
 	if len(argv) == 2 && (argv[0] == "-c" || argv[0] == "--command") { // "flock FILE -c COMMAND"

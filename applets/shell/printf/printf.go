@@ -14,12 +14,9 @@ func Main(c *cli.Call) error {
 	if len(c.Args) > 0 && !strings.HasPrefix(c.Args[0], "--") { // a format may begin with a dash
 		return print(c, c.Args)
 	}
-	args, err := o.Parse()
+	args, err := o.ParseSome("format")
 	if err != nil {
 		return err
-	}
-	if len(args) == 0 {
-		return cli.Usagef("missing format; see '%s --help'", c.Name)
 	}
 	return print(c, args)
 }

@@ -20,12 +20,9 @@ func Main(c *cli.Call) error {
 	o.Flag(&wait, 'w', "wait", "wait for the program and return its exit status")
 	o.Flag(&fork, 'f', "fork", "always fork")
 	o.Flag(&terminal, 'c', "ctty", "make standard input the controlling terminal")
-	command, err := o.Parse()
+	command, err := o.ParseSome("program")
 	if err != nil {
 		return err
-	}
-	if len(command) == 0 {
-		return cli.Usagef("missing program; see 'setsid --help'")
 	}
 	// The leader of a process group cannot begin a session: a child has to.
 	if !fork && syscall.Getpgrp() != os.Getpid() {

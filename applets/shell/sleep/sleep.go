@@ -14,12 +14,9 @@ import (
 func Main(c *cli.Call) error {
 	cli.DefaultSignals()
 	o := c.Options("TIME...", "sleep 0.5\nsleep 1h 30m")
-	times, err := o.Parse()
+	times, err := o.ParseSome("duration")
 	if err != nil {
 		return err
-	}
-	if len(times) == 0 {
-		return cli.Usagef("missing duration; see '%s --help'", c.Name)
 	}
 	seconds := 0.0
 	for _, text := range times {

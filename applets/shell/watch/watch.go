@@ -31,12 +31,9 @@ func Main(c *cli.Call) error {
 	o.Flag(&p.untilChange, 'g', "chgexit", "exit when the output changes")
 	o.Flag(&p.colour, 'c', "color", "keep colours")
 	o.Flag(&p.direct, 'x', "exec", "run the program itself, without a shell")
-	command, err := o.Parse()
+	command, err := o.ParseSome("command")
 	if err != nil {
 		return err
-	}
-	if len(command) == 0 {
-		return cli.Usagef("missing command; see 'watch --help'")
 	}
 	p.interval = max(p.interval, 100*time.Millisecond)
 	s, err := screen.Begin(os.Stdin, os.Stdout)

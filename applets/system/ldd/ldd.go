@@ -29,12 +29,9 @@ func Main(c *cli.Call) error {
 	o.Func(set("LD_VERBOSE=yes"), 'v', "verbose", "", "print the versions of symbols too")
 	o.Func(set("LD_WARN=yes"), 'd', "data-relocs", "", "report missing objects")
 	o.Func(set("LD_WARN=yes", "LD_BIND_NOW=yes"), 'r', "function-relocs", "", "report missing objects and functions")
-	files, err := o.Parse()
+	files, err := o.ParseSome("file")
 	if err != nil {
 		return err
-	}
-	if len(files) == 0 {
-		return cli.Usagef("missing file; see 'ldd --help'")
 	}
 	for _, file := range files {
 		if len(files) > 1 {

@@ -42,12 +42,9 @@ func Main(c *cli.Call) error {
 	o.Value(&p.config, 'C', "config", "PATH", "read this file or directory instead of modprobe.d")
 	o.Value(&p.root, 'd', "dirname", "DIR", "look for lib/modules below DIR")
 	o.Value(&p.release, 'S', "set-version", "RELEASE", "use the modules of this kernel version")
-	names, err := o.Parse()
+	names, err := o.ParseSome("module")
 	if err != nil {
 		return err
-	}
-	if len(names) == 0 {
-		return cli.Usagef("missing module; see 'modprobe --help'")
 	}
 	modules, err := p.open()
 	if err != nil {

@@ -68,12 +68,9 @@ func Rmmod(c *cli.Call) error {
 	o := c.Options("MODULE...", "rmmod dummy")
 	o.Flag(&force, 'f', "force", "remove it even if in use, which can crash the kernel")
 	o.Flag(&verbose, 'v', "verbose", "print what is done")
-	names, err := o.Parse()
+	names, err := o.ParseSome("module")
 	if err != nil {
 		return err
-	}
-	if len(names) == 0 {
-		return cli.Usagef("missing module; see 'rmmod --help'")
 	}
 	for _, name := range names {
 		if verbose {
@@ -89,12 +86,9 @@ func Rmmod(c *cli.Call) error {
 // Insmod loads one module from a file.
 func Insmod(c *cli.Call) error {
 	o := c.Options("FILE [PARAMETER=VALUE...]", "insmod ./driver.ko debug=1")
-	operands, err := o.Parse()
+	operands, err := o.ParseSome("file")
 	if err != nil {
 		return err
-	}
-	if len(operands) == 0 {
-		return cli.Usagef("missing file; see 'insmod --help'")
 	}
 	if err := kmod.Load(operands[0], strings.Join(operands[1:], " ")); err != nil {
 		return cli.Cannot("load", operands[0], err)

@@ -108,6 +108,15 @@ func optionNames(short rune, long, arg string) string {
 	return fmt.Sprintf("-%c, %s", short, names)
 }
 
+// ParseSome is Parse for a tool that needs an operand, such as a "file".
+func (o *Options) ParseSome(what string) ([]string, error) {
+	operands, err := o.Parse()
+	if err == nil && len(operands) == 0 {
+		err = Usagef("missing %s; see '%s --help'", what, o.call.Name)
+	}
+	return operands, err
+}
+
 // Parse returns the operands. An error from it is for Main to return at once:
 // --help and --version are among them.
 func (o *Options) Parse() ([]string, error) {
