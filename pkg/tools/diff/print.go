@@ -16,15 +16,11 @@ func Normal(w *bufio.Writer, a, b [][]byte, changes []Change) {
 			verb = 'd'
 		}
 		fmt.Fprintf(w, "%s%c%s\n", lines(c.A, c.AEnd), verb, lines(c.B, c.BEnd))
-		for _, line := range a[c.A:c.AEnd] {
-			printLine(w, "< ", line)
-		}
+		printLines(w, "< ", a[c.A:c.AEnd])
 		if verb == 'c' {
 			w.WriteString("---\n")
 		}
-		for _, line := range b[c.B:c.BEnd] {
-			printLine(w, "> ", line)
-		}
+		printLines(w, "> ", b[c.B:c.BEnd])
 	}
 }
 
@@ -49,19 +45,12 @@ func Unified(w *bufio.Writer, a, b [][]byte, changes []Change, context int) {
 		fmt.Fprintf(w, "@@ -%s +%s @@\n", hunk(first.A-before, last.AEnd+after), hunk(first.B-before, last.BEnd+after))
 		at := first.A - before
 		for _, c := range changes[:n] {
-			for ; at < c.A; at++ {
-				printLine(w, " ", a[at])
-			}
-			for ; at < c.AEnd; at++ {
-				printLine(w, "-", a[at])
-			}
-			for _, line := range b[c.B:c.BEnd] {
-				printLine(w, "+", line)
-			}
+			printLines(w, " ", a[at:c.A])
+			printLines(w, "-", a[c.A:c.AEnd])
+			printLines(w, "+", b[c.B:c.BEnd])
+			at = c.AEnd
 		}
-		for ; at < last.AEnd+after; at++ {
-			printLine(w, " ", a[at])
-		}
+		printLines(w, " ", a[at:last.AEnd+after])
 		changes = changes[n:]
 	}
 }
@@ -77,10 +66,12 @@ func hunk(from, to int) string {
 	return fmt.Sprintf("%d,%d", from+1, to-from)
 }
 
-func printLine(w *bufio.Writer, mark string, line []byte) {
-	w.WriteString(mark)
-	w.Write(line)
-	if len(line) == 0 || line[len(line)-1] != '\n' {
-		w.WriteString("\n\\ No newline at end of file\n")
+func printLines(w *bufio.Writer, mark string, lines [][]byte) {
+	for _, line := range lines {
+		w.WriteString(mark)
+		w.Write(line)
+		if len(line) == 0 || line[len(line)-1] != '\n' {
+			w.WriteString("\n\\ No newline at end of file\n")
+		}
 	}
 }

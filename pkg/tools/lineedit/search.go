@@ -94,10 +94,8 @@ func (e *Editor) list(words []string) string {
 	names := make([]string, len(words))
 	width := 0
 	for i, word := range words {
-		names[i] = word
-		if j := strings.LastIndexByte(strings.TrimSuffix(word, "/"), '/'); j >= 0 {
-			names[i] = word[j+1:]
-		}
+		slash := strings.LastIndexByte(strings.TrimSuffix(word, "/"), '/')
+		names[i] = word[slash+1:]
 		width = max(width, terminal.Columns(names[i])+2)
 	}
 	across := max(e.columns/width, 1)

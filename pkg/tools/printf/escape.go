@@ -12,16 +12,13 @@ func Unescape(text string) (plain string, stop bool) { return unescape(text, esc
 
 func unescape(text string, escape escaper) (plain string, stop bool) {
 	var b strings.Builder
-	for text != "" {
-		if text[0] != '\\' {
-			i := strings.IndexByte(text, '\\')
-			if i < 0 {
-				i = len(text)
-			}
-			b.WriteString(text[:i])
-			text = text[i:]
-			continue
+	for {
+		literal, _, found := strings.Cut(text, `\`)
+		b.WriteString(literal)
+		if !found {
+			return b.String(), false
 		}
+		text = text[len(literal):]
 		if strings.HasPrefix(text, `\c`) {
 			return b.String(), true
 		}
@@ -29,7 +26,6 @@ func unescape(text string, escape escaper) (plain string, stop bool) {
 		b.WriteString(meaning)
 		text = text[size:]
 	}
-	return b.String(), false
 }
 
 // escape reads the escape at the start of text. With zero, an octal number may have a 0

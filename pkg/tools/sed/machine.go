@@ -3,6 +3,7 @@ package sed
 import (
 	"bufio"
 	"bytes"
+	"cmp"
 	"errors"
 	"fmt"
 	"io"
@@ -67,11 +68,7 @@ func New(script *Script, host Host) (*Machine, error) {
 func (m *Machine) Close() error {
 	var first error
 	for _, o := range m.files {
-		for _, err := range []error{o.w.Flush(), o.closer.Close()} {
-			if first == nil {
-				first = err
-			}
-		}
+		first = cmp.Or(first, o.w.Flush(), o.closer.Close())
 	}
 	return first
 }

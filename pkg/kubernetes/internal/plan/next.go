@@ -92,12 +92,10 @@ func Next(c Cluster, f Facts) Decision {
 	hasTraces := self.Joined != "" || self.Begun
 	ends := c.Spec.Disabled || c.leaves(self.Name)
 	switch {
-	case f.Foreign:
+	case f.Foreign, c.Spec.Disabled && hasTraces:
 		return Decision{Steps: []Step{Reset}}
 	case ends && !hasTraces:
 		return Decision{}
-	case c.Spec.Disabled:
-		return Decision{Steps: []Step{Reset}}
 	case ends:
 		return Decision{Steps: []Step{Leave}}
 	}
