@@ -58,12 +58,9 @@ func printJSON(c *cli.Call, table cli.Table) error {
 }
 
 func printTable(c *cli.Call, table cli.Table) error {
-	var groups []string
-	for _, a := range table {
-		groups = lists.AppendNew(groups, a.Group)
-	}
+	groups := lists.Map(table, func(a cli.Applet) string { return a.Group })
 	slices.Sort(groups)
-	for _, group := range groups {
+	for _, group := range slices.Compact(groups) {
 		fmt.Fprintf(c.Out, "%s\n", group)
 		for _, a := range table {
 			if a.Group == group {

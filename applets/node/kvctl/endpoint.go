@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"slices"
-	"strings"
 	"sync"
 	"time"
 
@@ -162,11 +161,10 @@ func (r *request) healthOf(ctx context.Context, endpoint string) printer.Health 
 	case err != nil:
 		h.Error = "Unable to fetch the alarm list"
 	case len(alarms.Alarms) > 0:
-		var names strings.Builder
+		h.Error = "Active Alarm(s): "
 		for _, alarm := range alarms.Alarms {
-			names.WriteString(alarm.GetAlarm().String() + " ")
+			h.Error += alarm.GetAlarm().String() + " "
 		}
-		h.Error = "Active Alarm(s): " + names.String()
 	default:
 		h.Healthy = true
 	}

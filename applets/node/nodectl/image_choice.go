@@ -9,20 +9,13 @@ import (
 
 // This file has the options with which install and upgrade choose a release.
 
-func imageFlag() ucli.Flag {
-	return &ucli.StringSliceFlag{Name: "image", Usage: "use the release in `PATH`: an ISO, a directory of ISOs, or a slot directory; one image for each platform"}
-}
-
-func repositoryFlag() ucli.Flag {
-	return &ucli.StringFlag{Name: "repository", Usage: "take the release from the update repository at `LOCATION`: a URL, a directory or a bundle"}
-}
-
-func rootFlag() ucli.Flag {
-	return &ucli.StringFlag{Name: "root", Usage: "verify the repository with the TUF root in `FILE`, which may be a publisher.json"}
-}
-
-func releaseFlag() ucli.Flag {
-	return &ucli.StringFlag{Name: "release", Usage: "take `VERSION` from the repository (default: the newest stable one)"}
+func imageFlags() []ucli.Flag {
+	return []ucli.Flag{
+		&ucli.StringSliceFlag{Name: "image", Usage: "use the release in `PATH`: an ISO, a directory of ISOs, or a slot directory; one image for each platform"},
+		&ucli.StringFlag{Name: "repository", Usage: "take the release from the update repository at `LOCATION`: a URL, a directory or a bundle"},
+		&ucli.StringFlag{Name: "root", Usage: "verify the repository with the TUF root in `FILE`, which may be a publisher.json"},
+		&ucli.StringFlag{Name: "release", Usage: "take `VERSION` from the repository (default: the newest stable one)"},
+	}
 }
 
 func imageChoice(ctx *ucli.Context) slotdir.Choice {

@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"net/netip"
 	"os"
+	"slices"
 	"strings"
 	"time"
 
@@ -30,7 +31,7 @@ func installCommands(c *cli.Call, applets cli.Table) []*ucli.Command {
 			Name: "install", ArgsUsage: "[USER@]HOST[:PORT]", Usage: "Erase a server over SSH, and make it a node of the current cluster or of a new one",
 			Description: "nodectl install root@192.0.2.7\nnodectl install --new-cluster --name shop --window 'Sun 03:00 2h' admin@shop.example\n" +
 				"nodectl install --restore s3:https://s3.example.com/my-bucket --env AWS_ACCESS_KEY_ID --env AWS_SECRET_ACCESS_KEY root@192.0.2.8",
-			Flags: append([]ucli.Flag{
+			Flags: slices.Concat([]ucli.Flag{
 				&ucli.StringFlag{Name: "disk", Usage: "install to `DEVICE` (default: the only disk)"},
 				&ucli.StringSliceFlag{Name: "wipe", Usage: "also erase `DEVICE`; the other half of a RAID 1 becomes the node's mirror"},
 				&ucli.StringFlag{Name: "name", Usage: "give the node, and a new cluster's context, this `NAME` (default: the host name)"},
@@ -39,7 +40,7 @@ func installCommands(c *cli.Call, applets cli.Table) []*ucli.Command {
 				&ucli.StringFlag{Name: "network", Usage: "use the network-config in `FILE` instead of the present settings"},
 				&ucli.BoolFlag{Name: "accept-network-loss", Usage: "erase the server although the node would lack some of its addresses or routes"},
 				&ucli.StringFlag{Name: "window", Usage: "reboot for updates only in this `WINDOW` of the node's time, which is UTC: [DAYS] HH:MM LENGTH"},
-				imageFlag(), repositoryFlag(), rootFlag(), releaseFlag(),
+			}, imageFlags(), []ucli.Flag{
 				&ucli.StringFlag{Name: "flavor", Usage: "require the image's `FLAVOR` to be default or metal"},
 				&ucli.BoolFlag{Name: "new-cluster", Usage: "start a cluster, although there is a current one"},
 				&ucli.BoolFlag{Name: "no-cluster", Usage: "leave the node in no cluster, for example to restore one on it"},
@@ -50,7 +51,7 @@ func installCommands(c *cli.Call, applets cli.Table) []*ucli.Command {
 				&ucli.BoolFlag{Name: "dry-run", Usage: "check and show the plan, and change nothing"},
 				ctl.CredentialsFlag(),
 				&ucli.StringFlag{Name: "restore", Usage: "bring a lost cluster back from the `DESTINATION` of its backups"},
-			}, recoveryFlags()...),
+			}, recoveryFlags()),
 			Action: ctl.Counted(1, 1, func(ctx *ucli.Context) error {
 				v := installVerb{inspectVerbs: inspectVerbs{c}, ctx: ctx, answers: bufio.NewReader(c.In), applets: ctl.AppletNames(applets)}
 				return v.run()

@@ -3,6 +3,7 @@
 package nodectl
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -69,10 +70,7 @@ func netbootCommand(call *cli.Call, applets cli.Table) *ucli.Command {
 }
 
 func netbootDirOf(ctx *ucli.Context) netboot.Dir {
-	if ctx.String("dir") != "" {
-		return netboot.Dir(ctx.String("dir"))
-	}
-	return netboot.Dir(local.FindRoot().Path(netbootDir))
+	return netboot.Dir(cmp.Or(ctx.String("dir"), local.FindRoot().Path(netbootDir)))
 }
 
 func explainDir(action ucli.ActionFunc) ucli.ActionFunc {

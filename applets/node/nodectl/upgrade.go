@@ -38,8 +38,7 @@ func upgradeCommand(c *cli.Call) *ucli.Command {
 		Name: "upgrade", Usage: "Bring the cluster's nodes to a release: by default the one on this workstation, or its publisher's",
 		Description: "nodectl upgrade\nnodectl upgrade --now --node web1\nnodectl upgrade --canary 1 --soak 1h --batch 10% --no-wait\n" +
 			"nodectl upgrade --image corebox-1.2.0.iso --image corebox-1.2.0-arm64.iso\nnodectl upgrade --status\nnodectl upgrade --rollback",
-		Flags: slices.Concat([]ucli.Flag{
-			imageFlag(), repositoryFlag(), rootFlag(), releaseFlag(),
+		Flags: slices.Concat(imageFlags(), []ucli.Flag{
 			&ucli.StringSliceFlag{Name: "from", Usage: "send a delta to nodes that run the release in `PATH`, an ISO or a slot directory; installed releases are found without it"},
 			&ucli.StringSliceFlag{Name: "node", Usage: "upgrade only the node `NAME`"},
 			&ucli.GenericFlag{Name: "selector", Aliases: []string{"l"}, Value: new(ctl.AllTerms), Usage: "upgrade only the nodes with these `LABELS`; may be repeated"},

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/corebox-os/corebox/pkg/base/cli"
+	"github.com/corebox-os/corebox/pkg/base/lists"
 	"github.com/corebox-os/corebox/pkg/base/size"
 	"github.com/corebox-os/corebox/pkg/disk/esp"
 	"github.com/corebox-os/corebox/pkg/update/manifest"
@@ -190,10 +191,8 @@ func (l listedRelease) channels() string {
 	if l.Withdrawn != "" {
 		return "withdrawn: " + l.Withdrawn
 	}
-	var channels []string
-	for _, name := range slices.Sorted(maps.Keys(l.Channels)) {
-		channels = append(channels, name+releaseProgress(l.Channels[name], time.Now()))
-	}
+	names := slices.Sorted(maps.Keys(l.Channels))
+	channels := lists.Map(names, func(name string) string { return name + releaseProgress(l.Channels[name], time.Now()) })
 	return cmp.Or(strings.Join(channels, ", "), "-")
 }
 

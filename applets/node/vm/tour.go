@@ -34,7 +34,8 @@ func tour(s *vm.Set, ready vm.Ready, settings vm.Settings, attached bool) string
 		topic("store", command+" ssh kvctl put /message hello", command+" ssh curl -s localhost:2379/v2/keys/message")
 	}
 	docker := []string{"export DOCKER_HOST=unix://$(mktemp -d)/docker.sock", "ssh -F " + config + " -fNL ${DOCKER_HOST#unix://}:/run/docker.sock node1"}
-	if archive := filepath.Join(filepath.Dir(settings.Image), "container.tar"); exists(archive) {
+	archive := filepath.Join(filepath.Dir(settings.Image), "container.tar")
+	if _, err := os.Stat(archive); err == nil {
 		topic("docker", append(docker, "docker load -i "+shown(archive), "docker run --rm corebox uname -a")...)
 	} else {
 		topic("docker", append(docker, "docker info")...)
@@ -55,11 +56,6 @@ func notes(ready vm.Ready) string {
 		text += note + "\n"
 	}
 	return text
-}
-
-func exists(path string) bool {
-	_, err := os.Stat(path)
-	return err == nil
 }
 
 // self returns how to call this binary.

@@ -4,6 +4,7 @@ package folder
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"strings"
 
@@ -15,10 +16,7 @@ const page = 500
 // Each calls visit for every key and every folder right below a prefix, in order. Folders
 // end in a slash. However much is below a folder, it is passed over, not read.
 func Each(ctx context.Context, store clientv3.KV, prefix string, visit func(path string) error) error {
-	from, end := prefix, clientv3.GetPrefixRangeEnd(prefix)
-	if prefix == "" {
-		from, end = "\x00", "\x00"
-	}
+	from, end := cmp.Or(prefix, "\x00"), clientv3.GetPrefixRangeEnd(prefix)
 	rev := int64(0)
 	for {
 		response, err := store.Get(ctx, from, clientv3.WithRange(end), clientv3.WithKeysOnly(), clientv3.WithLimit(page), clientv3.WithRev(rev))

@@ -13,6 +13,8 @@ import (
 	"time"
 
 	clientv3 "go.etcd.io/etcd/client/v3"
+
+	"github.com/corebox-os/corebox/pkg/base/clock"
 )
 
 // A Plan is the load.
@@ -66,14 +68,10 @@ func (p Plan) Run(ctx context.Context) Report {
 // pace gives turns until there were enough, or ctx ends.
 func (p Plan) pace(ctx context.Context, turns chan<- struct{}) {
 	start := time.Now()
-	timer := time.NewTimer(0)
-	defer timer.Stop()
 	for i := 0; p.Writes == 0 || i < p.Writes; i++ {
 		if p.Rate > 0 {
-			timer.Reset(time.Until(start.Add(time.Duration(i) * time.Second / time.Duration(p.Rate))))
-			select {
-			case <-timer.C:
-			case <-ctx.Done():
+			due := start.Add(time.Duration(i) * time.Second / time.Duration(p.Rate))
+			if !clock.Sleep(ctx, time.Until(due)) {
 				return
 			}
 		}

@@ -49,7 +49,7 @@ func (m *Mirror) Run(ctx context.Context) error {
 		}
 		rev = last + 1
 	}
-	changes := m.From.Watch(clientv3.WithRequireLeader(ctx), start(m.Prefix), clientv3.WithRange(end(m.Prefix)), clientv3.WithRev(rev))
+	changes := m.From.Watch(clientv3.WithRequireLeader(ctx), start(m.Prefix), clientv3.WithRange(clientv3.GetPrefixRangeEnd(m.Prefix)), clientv3.WithRev(rev))
 	for response := range changes {
 		if response.CompactRevision != 0 {
 			return rpctypes.ErrCompacted
@@ -69,7 +69,7 @@ func (m *Mirror) Run(ctx context.Context) error {
 
 // copyAll copies the keys as they are at one revision, which it returns.
 func (m *Mirror) copyAll(ctx context.Context) (rev int64, err error) {
-	for part, err := range scan.Range(ctx, m.From, start(m.Prefix), clientv3.WithRange(end(m.Prefix))) {
+	for part, err := range scan.Range(ctx, m.From, start(m.Prefix), clientv3.WithRange(clientv3.GetPrefixRangeEnd(m.Prefix))) {
 		if err != nil {
 			return 0, err
 		}
@@ -149,11 +149,4 @@ func (m *Mirror) rename(key []byte) string {
 // start and end are the range of a prefix; all keys when it is empty.
 func start(prefix string) string {
 	return cmp.Or(prefix, "\x00")
-}
-
-func end(prefix string) string {
-	if prefix == "" {
-		return "\x00"
-	}
-	return clientv3.GetPrefixRangeEnd(prefix)
 }

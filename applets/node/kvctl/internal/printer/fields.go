@@ -85,9 +85,7 @@ func (p *Printer) body(response any) {
 			p.quoted("Key", permission.GetKey())
 			p.quoted("RangeEnd", permission.GetRangeEnd())
 		}
-	case *pb.AuthRoleListResponse:
-		p.list("Roles", r.GetRoles())
-	case *pb.AuthUserGetResponse:
+	case interface{ GetRoles() []string }:
 		p.list("Roles", r.GetRoles())
 	case *pb.AuthUserListResponse:
 		p.list("Users", r.GetUsers())
