@@ -109,19 +109,16 @@ func readBackup(config types.ServiceConfig) (*backupSettings, error) {
 
 // shapeOf describes the value of a key of x-corebox.backup.
 func shapeOf(key string) string {
-	switch key {
-	case "keep":
-		return "a number for each period, such as {daily: 7, weekly: 4}, or {last: 7} for the latest seven backups"
-	case "environment":
-		return "a mapping such as {NAME: VALUE}"
-	case "files":
-		return "a mapping such as {/PATH/IN/CONTAINER: ./FILE}"
-	case "exclude":
-		return "a list of paths in the container, such as [/cache]"
-	case "dump", "restore":
-		return "a command, as one text or as a list of words"
+	const command = "a command, as one text or as a list of words"
+	shapes := map[string]string{
+		"keep":        "a number for each period, such as {daily: 7, weekly: 4}, or {last: 7} for the latest seven backups",
+		"environment": "a mapping such as {NAME: VALUE}",
+		"files":       "a mapping such as {/PATH/IN/CONTAINER: ./FILE}",
+		"exclude":     "a list of paths in the container, such as [/cache]",
+		"dump":        command,
+		"restore":     command,
 	}
-	return "one value, and no list or mapping"
+	return cmp.Or(shapes[key], "one value, and no list or mapping")
 }
 
 func (d *draft) takeBackup(b backupSettings) error {

@@ -173,11 +173,6 @@ func (r *reader) projectEnvFile() string {
 	return cmp.Or(cmp.Or(r.request.EnvFiles...), filepath.Join(r.projectDir(), ".env"))
 }
 
-// checkoutEnvFiles returns the project's file of variables. It need not exist, if the last deploy by hand has the variables.
-func (r *reader) checkoutEnvFiles() []types.EnvFile {
-	return []types.EnvFile{{Path: r.projectEnvFile()}}
-}
-
 // checkSet refuses a variable that has neither a value nor a default. Compose would only warn, and give a database an empty password.
 func (r *reader) checkSet(text, variable string, isSet bool) error {
 	if r.request.Checkout == nil || isSet {

@@ -2,6 +2,7 @@ package composefile
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"crypto/sha256"
 	"fmt"
@@ -94,11 +95,8 @@ func contentOfIndex(index *v1.IndexManifest, platforms, others []string) string 
 		}
 	}
 	identities = slices.Compact(identities)
-	switch len(identities) {
-	case 0:
-		return ""
-	case 1:
-		return identities[0]
+	if len(identities) <= 1 {
+		return cmp.Or(identities...)
 	}
 	return fmt.Sprintf("sha256:%x", sha256.Sum256(fmt.Append(nil, identities)))
 }

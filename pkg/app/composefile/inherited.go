@@ -76,9 +76,7 @@ func checkOptions(b backupSettings, s project.Service) error {
 			targets = append(targets, path.Clean(declared))
 		}
 	}
-	for _, data := range s.OnlyReads() {
-		targets = append(targets, s.TargetsOf(data)...)
-	}
+	targets = append(targets, lists.FlatMap(s.OnlyReads(), s.TargetsOf)...)
 	savesReads := len(s.OnlyReads()) > 0 && len(s.BackupOptions().Dump) == 0 // a dump needs a place to be loaded into
 	if len(s.WrittenData()) == 0 && !savesReads {
 		return errors.New("it has settings for backups, but no volume or directory that it writes to")

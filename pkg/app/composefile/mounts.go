@@ -84,7 +84,7 @@ func (d *draft) takeMounts() error {
 		name := fmt.Sprintf("seccomp/%s.%d", d.Name, i)
 		source := filepath.Join(d.project.WorkingDir, profile)
 		d.trail.noteOrigin(name, profile, source)
-		if _, err := d.packFile(source, name, 0o644); err != nil {
+		if err := d.packFile(source, name, 0o644); err != nil {
 			return err
 		}
 		d.config.SecurityOpt[i] = "seccomp=" + onNode(name)
@@ -166,7 +166,7 @@ func (d *draft) takeRelative(m *types.ServiceVolumeConfig, written string) error
 	source := m.Source
 	m.Source = onNode(name)
 	info, err := os.Stat(source)
-	oldPath := d.oldPathAt(m.Target)
+	oldPath := d.request.Old[d.Name].Paths[path.Clean(m.Target)] // what the service's old container mounts there, or ""
 	switch {
 	case errors.Is(err, fs.ErrNotExist) && m.ReadOnly && slices.Contains(d.request.Old[d.Name].Written, path.Clean(m.Target)):
 		return nil // it comes with the data of its writer

@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"io"
 	"os/exec"
-	"path"
 
 	"github.com/compose-spec/compose-go/v2/types"
 	"github.com/docker/compose/v5/pkg/api"
@@ -104,9 +103,4 @@ func (p *pinner) saveOld(ctx context.Context, old project.OldService) ([]project
 	blobs, err := p.spoolImage(save)
 	_, _ = io.Copy(io.Discard, save) // so that it exits
 	return blobs, cmp.Or(save.Wait(), err)
-}
-
-// oldPathAt returns what the service's old container mounts at a target, or "".
-func (d *draft) oldPathAt(target string) string {
-	return d.request.Old[d.Name].Paths[path.Clean(target)]
 }

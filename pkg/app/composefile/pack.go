@@ -55,8 +55,7 @@ func (d *draft) pack(source, name string, info fs.FileInfo, isData bool) error {
 	case !utf8.ValidString(name):
 		return fmt.Errorf("the name %q is not UTF-8", source)
 	case mode.IsRegular():
-		_, err := d.packFile(source, name, mode)
-		return err
+		return d.packFile(source, name, mode)
 	case mode.Type() == fs.ModeSymlink:
 		target, err := os.Readlink(source)
 		if err != nil {
@@ -92,22 +91,22 @@ func (d *draft) pack(source, name string, info fs.FileInfo, isData bool) error {
 	return nil
 }
 
-func (d *draft) packFile(source, name string, mode fs.FileMode) ([]byte, error) {
+func (d *draft) packFile(source, name string, mode fs.FileMode) error {
 	if err := d.confine(source); err != nil {
-		return nil, err
+		return err
 	}
 	info, err := os.Stat(source)
 	switch {
 	case err != nil:
-		return nil, err
+		return err
 	case !info.Mode().IsRegular():
-		return nil, fmt.Errorf("%s is not a file", source)
+		return fmt.Errorf("%s is not a file", source)
 	case info.Size() > project.MaxFileBytes:
-		return nil, tooLarge()
+		return tooLarge()
 	}
 	data, err := os.ReadFile(source)
 	if err != nil {
-		return nil, err
+		return err
 	}
 	if d.isEnvFile(source) {
 		d.hideValuesOf(data)
@@ -115,7 +114,7 @@ func (d *draft) packFile(source, name string, mode fs.FileMode) ([]byte, error) 
 	if d.isSecretFile(source) {
 		d.Hidden = append(d.Hidden, strings.ToValidUTF8(strings.TrimSpace(string(data)), "\n"))
 	}
-	return data, d.add(project.File{Path: name, Mode: mode, Data: data})
+	return d.add(project.File{Path: name, Mode: mode, Data: data})
 }
 
 // isEnvFile reports whether a file has variables, of any service.

@@ -26,6 +26,7 @@ import (
 	"github.com/sirupsen/logrus"
 	"go.yaml.in/yaml/v3"
 
+	"github.com/corebox-os/corebox/pkg/base/lists"
 	"github.com/corebox-os/corebox/pkg/model/project"
 )
 
@@ -117,9 +118,7 @@ func (r *reader) load(ctx context.Context, spool io.Writer) (project.Loaded, err
 func (r *reader) warnf(format string, args ...any) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	if warning := fmt.Sprintf(format, args...); !slices.Contains(r.warnings, warning) {
-		r.warnings = append(r.warnings, warning)
-	}
+	r.warnings = lists.AppendNew(r.warnings, fmt.Sprintf(format, args...))
 }
 
 // read does all that needs neither a registry nor an engine.

@@ -88,8 +88,7 @@ func (d *draft) packSecret(source, name string) error {
 	} else {
 		d.keepReaders(source, name, mode, info)
 	}
-	_, err = d.packFile(source, name, mode)
-	return err
+	return d.packFile(source, name, mode)
 }
 
 // checkSecrets comes BEFORE the build, which may take long. The placement checks later that the nodes get each secret.

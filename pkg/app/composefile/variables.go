@@ -195,7 +195,8 @@ func (r *reader) findVariables(ctx context.Context) (*composecli.ProjectOptions,
 	}
 	if r.request.Checkout != nil {
 		options.Environment["PWD"] = r.projectDir()
-		own, err := r.readVariables(ctx, options.Environment, r.checkoutEnvFiles())
+		files := []types.EnvFile{{Path: r.projectEnvFile()}} // it need not exist, if the last deploy by hand has the variables
+		own, err := r.readVariables(ctx, options.Environment, files)
 		r.addByHand(options.Environment.Merge(own))
 		return options, own, err
 	}

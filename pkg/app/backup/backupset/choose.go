@@ -317,9 +317,7 @@ func (h History) nearest(other Backup) (Backup, bool) {
 }
 
 func (c *Choice) notef(format string, args ...any) {
-	if note := fmt.Sprintf(format, args...); !slices.Contains(c.Notes, note) {
-		c.Notes = append(c.Notes, note)
-	}
+	c.Notes = lists.AppendNew(c.Notes, fmt.Sprintf(format, args...))
 }
 
 func (c *Choice) noteUnfinished(h History, p Pick) {

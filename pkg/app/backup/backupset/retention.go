@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/corebox-os/corebox/pkg/app/backup/transfer"
+	"github.com/corebox-os/corebox/pkg/base/lists"
 )
 
 // This file decides which backups expire. A backup stays whole for as long as any of its services keeps it.
@@ -96,19 +97,13 @@ func Expired(listing []transfer.Snapshot, r Retention) (ids []string) {
 		if stays[at] || !slices.ContainsFunc(b.all(), mayExpire) || slices.ContainsFunc(b.all(), isSpared) {
 			continue
 		}
-		for _, s := range b.all() {
-			ids = append(ids, s.ID)
-		}
+		ids = append(ids, lists.Map(b.all(), func(s transfer.Snapshot) string { return s.ID })...)
 	}
 	return append(ids, r.unusedDumps(listing, ids)...)
 }
 
-func (h History) services() (names []string) {
-	for _, b := range h {
-		for _, s := range b.all() {
-			names = append(names, s.Service())
-		}
-	}
+func (h History) services() []string {
+	names := lists.Map(lists.FlatMap(h, Backup.all), transfer.Snapshot.Service)
 	slices.Sort(names)
 	return slices.Compact(names)
 }

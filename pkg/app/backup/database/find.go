@@ -17,6 +17,7 @@ import (
 
 	"github.com/corebox-os/corebox/pkg/app/backup/internal/command"
 	"github.com/corebox-os/corebox/pkg/app/reconcile/engine"
+	"github.com/corebox-os/corebox/pkg/base/lists"
 )
 
 // This file recognises servers by their processes, and chooses their methods.
@@ -212,13 +213,10 @@ func (s *Server) Recount(ctx context.Context) int {
 		return -1
 	}
 	slices.Sort(now.tableIDs)
-	lasting := 0
-	for _, id := range s.tableIDs {
-		if _, exists := slices.BinarySearch(now.tableIDs, id); exists {
-			lasting++
-		}
-	}
-	return lasting
+	return lists.Count(s.tableIDs, func(id string) bool {
+		_, exists := slices.BinarySearch(now.tableIDs, id)
+		return exists
+	})
 }
 
 // checkAlone returns an obstacle if something else in the container could write to the server during a load.

@@ -58,13 +58,12 @@ type rowFormat struct {
 }
 
 func newRowFormat(columns []column) rowFormat {
-	f := rowFormat{
+	return rowFormat{
 		columns:  columns,
+		isBinary: lists.Map(columns, func(c column) bool { return binaryTypes.MatchString(c.dataType) }),
 		unescape: strings.NewReplacer(`\\`, `\`, `\0`, "\x00", `\t`, "\t", `\n`, "\n"),
 		text:     strings.NewReplacer("'", `\'`, "\r", `\r`, "\x1a", `\Z`), // the client's four escapes are also those of SQL
 	}
-	f.isBinary = lists.Map(columns, func(c column) bool { return binaryTypes.MatchString(c.dataType) })
-	return f
 }
 
 // query selects first a digit for each column that says whether it is NULL, because the client prints that like the text "NULL".

@@ -44,15 +44,7 @@ const (
 
 // ErrorOfCode returns nil unless an exit code says by itself what has failed.
 func ErrorOfCode(code int) error {
-	switch code {
-	case exitNoRepository:
-		return ErrNoRepository
-	case exitLocked:
-		return ErrLocked
-	case exitPassword:
-		return ErrPassword
-	}
-	return nil
+	return map[int]error{exitNoRepository: ErrNoRepository, exitLocked: ErrLocked, exitPassword: ErrPassword}[code]
 }
 
 // stallRetries is how many retries in a row are more than a passing fault.

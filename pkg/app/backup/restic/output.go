@@ -5,6 +5,7 @@ import (
 	"fmt"
 
 	"github.com/corebox-os/corebox/pkg/app/backup/transfer"
+	"github.com/corebox-os/corebox/pkg/base/lists"
 )
 
 // An Output collects what restic prints, up to a limit. It never fails, because restic would then block on its output.
@@ -25,13 +26,10 @@ func (o *Output) Write(p []byte) (int, error) {
 }
 
 // ParseSnapshots takes the output of `restic snapshots --json`. It marks the snapshots that lack files, and leaves out none.
-func ParseSnapshots(output []byte) (all []transfer.Snapshot, err error) {
+func ParseSnapshots(output []byte) ([]transfer.Snapshot, error) {
 	var listed []transfer.ListedSnapshot
 	if err := json.Unmarshal(output, &listed); err != nil {
 		return nil, fmt.Errorf("cannot read restic's list of snapshots: %w", err)
 	}
-	for _, s := range listed {
-		all = append(all, s.Checked())
-	}
-	return all, nil
+	return lists.Map(listed, transfer.ListedSnapshot.Checked), nil
 }

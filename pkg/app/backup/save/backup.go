@@ -201,7 +201,7 @@ func (b *backup) wasUsedByOthers(ctx context.Context) bool {
 func saveTogether(ctx context.Context, o *operation.Operation, all []*backup, request transfer.Backup) {
 	defer timeSaving(all)()
 	copies := &copySet{}
-	defer copies.remove()
+	defer copies.removeUnused(nil)
 	for _, b := range all {
 		b.isAlone = len(all) == 1
 		b.step(ctx, func(ctx context.Context) error { return b.gather(ctx, request) })

@@ -138,8 +138,6 @@ func (c *stagedCopy) remove() {
 	}
 }
 
-func (s *copySet) remove() { s.removeUnused(nil) }
-
 // removeUnused takes the backups that are still to be uploaded.
 func (s *copySet) removeUnused(rest []*backup) {
 	for _, c := range s.all {

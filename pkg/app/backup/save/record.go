@@ -117,6 +117,5 @@ func (b *backup) awaitsInVain() bool {
 }
 
 func isSpared(err error) bool {
-	_, is := errors.AsType[spared](err)
-	return is
+	return errors.As(err, new(spared))
 }

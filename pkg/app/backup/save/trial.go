@@ -129,8 +129,9 @@ func (b *backup) reject(ctx context.Context, failure error) error {
 }
 
 func (b *backup) restoreOnTrial(ctx context.Context) error {
-	if err := b.readAsRestore(ctx); err != nil {
-		return err
+	// A restore would refuse such a snapshot before it downloads any data.
+	if _, err := b.repo.ReadDefinition(ctx, b.snapshot.ID); err != nil {
+		return fmt.Errorf("cannot read its definitions: %w", err)
 	}
 	if err := b.findHindrance(ctx); err != nil {
 		return err
@@ -157,14 +158,6 @@ func (b *backup) restoreOnTrial(ctx context.Context) error {
 	err = b.op.WithInstanceSpace(ctx, []string{dir}, func(ctx context.Context) error { return try(ctx, dir) })
 	b.needsDump = t.HasUsedDump
 	return err
-}
-
-// readAsRestore fails for what a restore would refuse before it downloads any data.
-func (b *backup) readAsRestore(ctx context.Context) error {
-	if _, err := b.repo.ReadDefinition(ctx, b.snapshot.ID); err != nil {
-		return fmt.Errorf("cannot read its definitions: %w", err)
-	}
-	return nil
 }
 
 // findHindrance leaves a dump to be tried in any case, because its restore needs an instance too.

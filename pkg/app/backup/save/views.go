@@ -15,6 +15,7 @@ import (
 	"github.com/corebox-os/corebox/pkg/app/backup/transfer"
 	"github.com/corebox-os/corebox/pkg/app/backup/treecopy"
 	"github.com/corebox-os/corebox/pkg/app/reconcile/state"
+	"github.com/corebox-os/corebox/pkg/base/lists"
 )
 
 // This file has restic read a frozen view in the place of a whole copy, and tries again if a view has lost a file.
@@ -124,10 +125,8 @@ func (c *stagedCopy) passOverView(ctx context.Context, isLast bool) error {
 
 // viewAt returns nil unless a path is that of a view. This process must not use such a path: see package frozen.
 func (b *backup) viewAt(source string) *frozen.View {
-	for _, c := range b.capture.copies {
-		if c.To == source {
-			return c.view
-		}
+	if c, found := lists.Find(b.capture.copies, func(c *stagedCopy) bool { return c.To == source }); found {
+		return c.view
 	}
 	return nil
 }

@@ -7,6 +7,7 @@ import (
 
 	"github.com/corebox-os/corebox/pkg/app/backup/writers"
 	"github.com/corebox-os/corebox/pkg/app/reconcile/spec"
+	"github.com/corebox-os/corebox/pkg/base/lists"
 )
 
 // This file decides which files of a place a rollback leaves to their other writers. It does no I/O.
@@ -143,8 +144,5 @@ func (a authorship) undoneBy(c change) (names []string) {
 			names = append(names, name)
 		}
 	}
-	for _, arriving := range c.Arriving {
-		names = append(names, arriving.Names...)
-	}
-	return names
+	return append(names, lists.FlatMap(c.Arriving, func(one arrival) []string { return one.Names })...)
 }

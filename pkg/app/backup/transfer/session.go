@@ -114,8 +114,7 @@ func (s *Session) await(forward func([]byte)) (r Reply, err error) {
 
 // Call makes a request that has no stream.
 func (s *Session) Call(r Request) (Reply, error) {
-	s.request(r)
-	return s.await(nil)
+	return s.Download(r, nil)
 }
 
 // Download makes a request, and passes on its stream.

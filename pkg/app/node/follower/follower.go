@@ -73,11 +73,6 @@ func (r reading) about(turn rollout.Turn) (_ rollout.Progress, has bool) {
 	return lists.Find(r.ByTurn(), func(p rollout.Progress) bool { return p.Turn.ID == turn.ID })
 }
 
-func (r reading) has(turn rollout.Turn) bool {
-	_, has := r.about(turn)
-	return has
-}
-
 func (r reading) permits(turn rollout.Turn) bool {
 	p, has := r.about(turn)
 	return has && !p.Turn.Cancelled
@@ -131,7 +126,7 @@ func (f *follower) step(ctx context.Context) error {
 	if turn != nil {
 		f.logEnd(*turn, outcome.Failure)
 		r, err = f.read(ctx)
-		if err != nil || !r.has(*turn) {
+		if _, has := r.about(*turn); err != nil || !has {
 			return err
 		}
 	} else if r.reports(f.held) {

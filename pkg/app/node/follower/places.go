@@ -21,6 +21,7 @@ import (
 
 	"github.com/corebox-os/corebox/pkg/app/store/records"
 	"github.com/corebox-os/corebox/pkg/base/atomicfile"
+	"github.com/corebox-os/corebox/pkg/base/lists"
 	"github.com/corebox-os/corebox/pkg/box/datarecord"
 	"github.com/corebox-os/corebox/pkg/box/projectdir"
 	"github.com/corebox-os/corebox/pkg/cluster/keyspace"
@@ -119,20 +120,17 @@ func publicRecords(l projectdir.Local, debts datarecord.Group) (datarecord.Group
 	if err != nil {
 		return nil, err
 	}
-	isAssigned := map[string]bool{}
-	for _, s := range a.Services {
-		isAssigned[s.Name] = true
-	}
+	assigned := lists.Map(a.Services, func(s project.Assigned) string { return s.Name })
 	hidden := sync.OnceValue(l.Hidden)
 	group := datarecord.Group{}
-	for _, name := range slices.Concat(slices.Collect(maps.Keys(isAssigned)), slices.Collect(maps.Keys(debts))) {
+	for _, name := range slices.Concat(assigned, slices.Collect(maps.Keys(debts))) {
 		record, err := datarecord.Read(l, name)
 		if err != nil {
 			return nil, err
 		}
 		hasPaid := record.Loss != "" && record.Loss == debts[name].Loss && !record.Owes()
 		switch {
-		case isAssigned[name] && (len(record.Places) > 0 || record.Loss != ""):
+		case slices.Contains(assigned, name) && (len(record.Places) > 0 || record.Loss != ""):
 			group[name] = record.Public(func(text string) string { return project.Redact(text, hidden()) })
 		case hasPaid:
 			group[name] = datarecord.Service{Loss: record.Loss}

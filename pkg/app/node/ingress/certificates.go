@@ -124,10 +124,8 @@ func (p *proxy) checkWay(ctx context.Context, s site, members []member) (problem
 			return "the proxy cannot connect to the service on " + m.Name + "; its firewall needs 'allow deployed', and the hoster's must let the nodes reach each other on all TCP ports, and on the UDP port of their tunnel", true
 		}
 	}
-	if wrong := p.checkProtocol(ctx, s, upstreams); wrong != "" {
-		return wrong, true
-	}
-	return "", false
+	problem = p.checkProtocol(ctx, s, upstreams)
+	return problem, problem != ""
 }
 
 // checkProtocol returns a problem if no upstream speaks HTTP. An upstream that does gets a single request, so that an idle

@@ -13,6 +13,7 @@ import (
 
 	"github.com/miekg/dns"
 
+	"github.com/corebox-os/corebox/pkg/base/lists"
 	"github.com/corebox-os/corebox/pkg/cluster/registry"
 	"github.com/corebox-os/corebox/pkg/model/layout"
 	"github.com/corebox-os/corebox/pkg/model/privateport"
@@ -198,10 +199,8 @@ func addHosts(file string, members []member) error {
 	if err != nil {
 		return err
 	}
-	addresses, missing := []netip.Addr{nowhere().Addr()}, ""
-	for _, m := range members {
-		addresses = append(addresses, addressOf(m.Node))
-	}
+	ofMembers := lists.Map(members, func(m member) netip.Addr { return addressOf(m.Node) })
+	addresses, missing := append([]netip.Addr{nowhere().Addr()}, ofMembers...), ""
 	for _, address := range addresses {
 		if line := fmt.Sprintf("\n%s %s\n", address, nameOf(address)); address.Is4() && !bytes.Contains(text, []byte(line)) {
 			missing += line

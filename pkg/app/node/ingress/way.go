@@ -63,9 +63,7 @@ func (p *proxy) followName(ctx context.Context, s site, members []member, last p
 	if err != nil && (!isDNS || !failure.IsNotFound) {
 		return last
 	}
-	for i := range found {
-		found[i] = found[i].Unmap()
-	}
+	found = lists.Map(found, netip.Addr.Unmap)
 	slices.SortFunc(found, netip.Addr.Compare)
 	return judgeWay(found[:min(len(found), project.MaxAddresses)], members, last, func(address netip.Addr) echo {
 		return s.echoOf(ctx, address, members, p.account.thumbprint)

@@ -65,11 +65,8 @@ func subjectOf(event events.Message) string {
 }
 
 func (w *Watch) noteStop(event events.Message) error {
-	switch event.Action {
-	case events.ActionStop:
-		return w.census.NoteStop(event.Actor.Attributes, true)
-	case events.ActionStart:
-		return w.census.NoteStop(event.Actor.Attributes, false)
+	if event.Action != events.ActionStop && event.Action != events.ActionStart {
+		return nil
 	}
-	return nil
+	return w.census.NoteStop(event.Actor.Attributes, event.Action == events.ActionStop)
 }

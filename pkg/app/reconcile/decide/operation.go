@@ -7,6 +7,7 @@ import (
 
 	"github.com/corebox-os/corebox/pkg/app/reconcile/spec"
 	"github.com/corebox-os/corebox/pkg/app/reconcile/state"
+	"github.com/corebox-os/corebox/pkg/base/lists"
 	"github.com/corebox-os/corebox/pkg/model/errcode"
 	"github.com/corebox-os/corebox/pkg/model/project"
 )
@@ -37,10 +38,8 @@ type Plan struct {
 
 // Refusal returns why the plan must not run, or nil.
 func (p Plan) Refusal() error {
-	for _, problem := range p.Problems {
-		if problem.Fatal {
-			return errcode.Cause{Service: problem.Service}.Mark(errors.New(problem.String()))
-		}
+	if problem, found := lists.Find(p.Problems, func(problem project.Problem) bool { return problem.Fatal }); found {
+		return errcode.Cause{Service: problem.Service}.Mark(errors.New(problem.String()))
 	}
 	return nil
 }

@@ -6,6 +6,7 @@ import (
 
 	"github.com/corebox-os/corebox/pkg/app/reconcile/spec"
 	"github.com/corebox-os/corebox/pkg/app/reconcile/state"
+	"github.com/corebox-os/corebox/pkg/base/lists"
 	"github.com/corebox-os/corebox/pkg/model/project"
 )
 
@@ -188,11 +189,9 @@ func (g *sharingGuard) refuseSplit(writer spec.Service, old spec.MountedPlace) {
 }
 
 func (g *sharingGuard) refuseForeignReaders(writer string, place spec.MountedPlace) {
-	for _, u := range g.foreignUses("") {
-		if u.ReadOnly && spec.IsBelow(place.Path, u.Path) {
-			g.report.refusef(writer, "would leave %s, which %s reads; change or stop that first, or separate them with --split-data %s", place, u.user, writer)
-			return
-		}
+	reads := func(u use) bool { return u.ReadOnly && spec.IsBelow(place.Path, u.Path) }
+	if u, found := lists.Find(g.foreignUses(""), reads); found {
+		g.report.refusef(writer, "would leave %s, which %s reads; change or stop that first, or separate them with --split-data %s", place, u.user, writer)
 	}
 }
 

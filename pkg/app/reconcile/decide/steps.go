@@ -123,23 +123,16 @@ func (w *stepWriter) show(service string, step project.Step, order spec.Order) {
 }
 
 func describeAction(action project.Action, order spec.Order) string {
-	switch action {
-	case project.Create:
-		return "is created"
-	case project.Start:
-		return "is started again"
-	case project.Scale:
-		return "gets another number of containers"
-	case project.Replace:
-		return [...]string{spec.AtOnce: "is replaced", spec.OneByOne: "is replaced one container at a time", spec.StartFirst: "is replaced once its successor serves"}[order]
-	case project.Migrate:
-		return "runs once"
-	case project.Adopt:
-		return "is taken over"
-	case project.Remove:
-		return "is removed"
+	texts := map[project.Action]string{
+		project.Create:  "is created",
+		project.Start:   "is started again",
+		project.Scale:   "gets another number of containers",
+		project.Replace: [...]string{spec.AtOnce: "is replaced", spec.OneByOne: "is replaced one container at a time", spec.StartFirst: "is replaced once its successor serves"}[order],
+		project.Migrate: "runs once",
+		project.Adopt:   "is taken over",
+		project.Remove:  "is removed",
 	}
-	return "stays as it is"
+	return cmp.Or(texts[action], "stays as it is")
 }
 
 // checkEdits warns of what was changed by hand in a container that stays. Compose does not notice that.

@@ -127,7 +127,6 @@ func (p *transactionPlanner) rollBack(except []state.Exchange) {
 		p.record.Transaction.Step = state.RollingBack
 	}
 	places := lists.Map(t.Paths, func(name string) spec.MountedPlace { return spec.MountedPlace{Path: name} })
-	var doomed state.Containers
 	own := slices.Concat(p.containers.remaining, p.facts.Others.Where(p.containers.isOwn))
 	users := usersOf(own, places)
 	isNew := func(c *state.Container) bool {
@@ -136,12 +135,10 @@ func (p *transactionPlanner) rollBack(except []state.Exchange) {
 		}
 		return !t.IsOld(c)
 	}
-	for _, c := range own {
+	doomed := own.Where(func(c *state.Container) bool {
 		usesData := slices.ContainsFunc(users, func(u user) bool { return u.Container == c })
-		if usesData || slices.Contains(t.Changed, c.Service) || !c.IsOneOff && isNew(c) {
-			doomed = append(doomed, c)
-		}
-	}
+		return usesData || slices.Contains(t.Changed, c.Service) || !c.IsOneOff && isNew(c)
+	})
 	p.ops.prepare = append(p.ops.prepare, Abort{doomed}) // also those that a boot is about to start
 	p.ops.remove(doomed.Where(func(c *state.Container) bool { return !c.IsOneOff && isNew(c) }))
 	kept := doomed.Where(func(c *state.Container) bool { return !c.IsOneOff && !isNew(c) })
@@ -349,10 +346,8 @@ func (p *transactionPlanner) obstacle(s spec.Service) string {
 		}
 	}
 	strangers := p.facts.Others.Active().Where(func(c *state.Container) bool { return !p.containers.isOwn(c) })
-	for _, u := range usersOf(strangers, places) {
-		if u.writes {
-			return fmt.Sprintf("shares %s with the container %s", u.place, u.Name)
-		}
+	if u, found := lists.Find(usersOf(strangers, places), func(u user) bool { return u.writes }); found {
+		return fmt.Sprintf("shares %s with the container %s", u.place, u.Name)
 	}
 	if users := usersOf(strangers, p.facts.Entrance.Sockets[s.Name]); len(users) > 0 { // a read-only mount does not prevent that
 		return fmt.Sprintf("has a socket in %s, through which the container %s can write", users[0].place, users[0].Name)

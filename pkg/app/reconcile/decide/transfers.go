@@ -8,6 +8,7 @@ import (
 
 	"github.com/corebox-os/corebox/pkg/app/reconcile/spec"
 	"github.com/corebox-os/corebox/pkg/app/reconcile/state"
+	"github.com/corebox-os/corebox/pkg/base/lists"
 	"github.com/corebox-os/corebox/pkg/model/condition"
 	"github.com/corebox-os/corebox/pkg/model/project"
 )
@@ -158,9 +159,7 @@ func Install(f *state.Facts, arrivals []state.Arrival, swaps []state.Swap) (Plan
 	for _, a := range arrivals { // BEFORE the arrival that pays it is recorded
 		p.record.NoteDebt(a.Service, f.Debts[a.Service])
 	}
-	for _, u := range usersOf(f.Containers, places) {
-		hold.Services = append(hold.Services, u.Service)
-	}
+	hold.Services = append(hold.Services, lists.Map(usersOf(f.Containers, places), func(u user) string { return u.Service })...)
 	p.ops.prepare = []Operation{SetJournal{f.Journal}} // without a journal, nobody would end the hold after a crash
 	p.holds.evict(hold)
 	journal := f.Journal

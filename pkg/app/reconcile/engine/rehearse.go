@@ -14,6 +14,7 @@ import (
 	"github.com/moby/moby/client"
 
 	"github.com/corebox-os/corebox/pkg/app/reconcile/spec"
+	"github.com/corebox-os/corebox/pkg/base/lists"
 	"github.com/corebox-os/corebox/pkg/model/project"
 )
 
@@ -43,7 +44,8 @@ func (e *Engine) Rehearse(ctx context.Context, s spec.Service) error {
 		return err
 	}
 	program := found.Container.Path
-	for _, name := range candidates(program, found.Container.Config.Env) {
+	names := candidates(program, found.Container.Config.Env)
+	for _, name := range names {
 		if !path.IsAbs(name) || mayBeMounted(s, service, name) {
 			return nil
 		}
@@ -51,16 +53,14 @@ func (e *Engine) Rehearse(ctx context.Context, s spec.Service) error {
 			return nil
 		}
 	}
-	for _, name := range candidates(program, found.Container.Config.Env) {
-		if e.leadsToMount(ctx, created.ID, s, service, name) {
-			return nil
-		}
+	if slices.ContainsFunc(names, func(name string) bool { return e.leadsToMount(ctx, created.ID, s, service, name) }) {
+		return nil
 	}
 	return fmt.Errorf("its image has no program %q", program)
 }
 
 // candidates returns the files that a program's name can stand for.
-func candidates(program string, environment []string) (names []string) {
+func candidates(program string, environment []string) []string {
 	if strings.Contains(program, "/") {
 		return []string{path.Clean(program)}
 	}
@@ -70,24 +70,17 @@ func candidates(program string, environment []string) (names []string) {
 			dirs = value
 		}
 	}
-	for dir := range strings.SplitSeq(dirs, ":") {
-		names = append(names, path.Join(dir, program))
-	}
-	return names
+	return lists.Map(strings.Split(dirs, ":"), func(dir string) string { return path.Join(dir, program) })
 }
 
 // mayBeMounted takes a file of the same name anywhere, because /bin may be a link to /usr/bin.
 func mayBeMounted(s spec.Service, service types.ServiceConfig, name string) bool {
-	targets := []string{"/dev", "/proc", "/run", "/sbin/docker-init"}
-	for _, m := range s.Mounts {
-		targets = append(targets, m.Target)
-	}
-	for _, config := range service.Configs {
-		targets = append(targets, cmp.Or(config.Target, config.Source))
-	}
-	for _, secret := range service.Secrets {
-		targets = append(targets, secret.Target)
-	}
+	targets := slices.Concat(
+		[]string{"/dev", "/proc", "/run", "/sbin/docker-init"},
+		lists.Map(s.Mounts, func(m spec.Mount) string { return m.Target }),
+		lists.Map(service.Configs, func(c types.ServiceConfigObjConfig) string { return cmp.Or(c.Target, c.Source) }),
+		lists.Map(service.Secrets, func(c types.ServiceSecretConfig) string { return c.Target }),
+	)
 	isBelowOne := slices.ContainsFunc(targets, func(target string) bool { return spec.IsBelow(target, name) || path.Base(target) == path.Base(name) })
 	return isBelowOne || len(service.VolumesFrom) > 0
 }

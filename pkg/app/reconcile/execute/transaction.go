@@ -212,9 +212,8 @@ func (r *run) rollBack(ctx context.Context, op decide.RollBack) error {
 	r.noteContacts(context.WithoutCancel(ctx))
 	writers := r.record.Writers
 	r.record.NoteRollBack(way)
-	for _, e := range op.Except {
-		r.record.Transaction.Return.LeftToRestore = append(r.record.Transaction.Return.LeftToRestore, e.Path)
-	}
+	left := lists.Map(op.Except, func(e state.Exchange) string { return e.Path })
+	r.record.Transaction.Return.LeftToRestore = append(r.record.Transaction.Return.LeftToRestore, left...)
 	for location, history := range writers { // if the restore fails, this data returns as the failed version has left it
 		if (state.Restore{Exchanges: op.Except}).Covers(location) {
 			r.record.Writers[location] = history

@@ -13,6 +13,7 @@ import (
 	"github.com/moby/moby/api/types/container"
 
 	"github.com/corebox-os/corebox/pkg/app/reconcile/state"
+	"github.com/corebox-os/corebox/pkg/base/lists"
 	"github.com/corebox-os/corebox/pkg/model/condition"
 	"github.com/corebox-os/corebox/pkg/model/errcode"
 )
@@ -44,10 +45,9 @@ func findings(status state.Status, trial state.TrialRecord, w condition.Want) []
 // Survives judges only whether a service's new containers crash as they start. It does not wait for their health, which
 // may depend on a later step. With mayRetry, they may also need their restart policy until that step is done.
 func Survives(status state.Status, trial state.TrialRecord, service string, mayRetry bool) (pending condition.Finding) {
-	for _, f := range findings(status, trial, status.Wants[service]) {
-		if f.Kind == condition.Ended && f.Final {
-			return f
-		}
+	hasEnded := func(f condition.Finding) bool { return f.Kind == condition.Ended && f.Final }
+	if f, found := lists.Find(findings(status, trial, status.Wants[service]), hasEnded); found {
+		return f
 	}
 	for _, c := range status.Containers.Of(service).Active() {
 		hasCrashed := c.Restarts > 0 || c.Condition == condition.Restarting
@@ -86,10 +86,7 @@ func IsMigrating(c *state.Container, run state.Run, now time.Time) bool {
 
 // Completed judges a service whose containers should have exited with 0.
 func Completed(status state.Status, service string) condition.Finding {
-	return completed(status, status.Wants[service])
-}
-
-func completed(status state.Status, w condition.Want) condition.Finding {
+	w := status.Wants[service]
 	w.Once, w.HasCompleted, w.MayEnd, w.Networks = false, false, true, nil
 	for _, c := range status.Engine.Containers {
 		switch now := condition.Of(c.State); {
@@ -115,13 +112,11 @@ func Replica(status state.Status, trial state.TrialRecord, c *state.Container, m
 }
 
 func worst(findings []condition.Finding) condition.Finding {
-	if at := slices.IndexFunc(findings, func(f condition.Finding) bool { return f.Final }); at >= 0 {
-		return findings[at]
+	if len(findings) == 0 {
+		return condition.Finding{}
 	}
-	if len(findings) > 0 {
-		return findings[0]
-	}
-	return condition.Finding{}
+	final := slices.IndexFunc(findings, func(f condition.Finding) bool { return f.Final })
+	return findings[max(final, 0)]
 }
 
 // Sentence returns "" for the zero value.

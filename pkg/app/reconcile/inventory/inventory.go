@@ -29,6 +29,7 @@ import (
 	"github.com/corebox-os/corebox/pkg/app/reconcile/spec"
 	"github.com/corebox-os/corebox/pkg/app/reconcile/state"
 	"github.com/corebox-os/corebox/pkg/app/runs"
+	"github.com/corebox-os/corebox/pkg/base/lists"
 	"github.com/corebox-os/corebox/pkg/box/projectdir"
 	"github.com/corebox-os/corebox/pkg/model/condition"
 	"github.com/corebox-os/corebox/pkg/model/project"
@@ -166,7 +167,7 @@ func (s *survey) readEngine(ctx context.Context, boxd client.APIClient) (err err
 	s.containers = containers.Items
 	for _, c := range containers.Items {
 		for _, m := range c.Mounts {
-			s.use(cmp.Or(s.pathOf(m.Name), m.Source))
+			s.use(cmp.Or(s.volumes[m.Name].Path, m.Source))
 		}
 	}
 	return nil
@@ -210,9 +211,7 @@ func (s *survey) readProject(ctx context.Context, l projectdir.Local) error {
 func (s *survey) useMounts(f *state.Facts, assigned spec.Service) {
 	own := f.Record.Data[assigned.Name].Places
 	places := slices.AppendSeq(slices.Clone(own), maps.Values(f.Record.Adopted))
-	for _, m := range assigned.Mounts {
-		places = append(places, m.MountedPlace)
-	}
+	places = append(places, lists.Map(assigned.Mounts, func(m spec.Mount) spec.MountedPlace { return m.MountedPlace })...)
 	for _, v := range assigned.Volumes { // also the volumes of its hooks
 		places = append(places, spec.MountedPlace{Volume: v.Name})
 	}
@@ -236,11 +235,6 @@ func anonymousVolumes(volumes state.Volumes) (places []spec.MountedPlace) {
 	return places
 }
 
-// pathOf returns "" for a volume that is gone.
-func (s *survey) pathOf(volume string) string {
-	return s.volumes[volume].Path
-}
-
 // itemAt returns the whole volume for a place that is a part of a volume.
 func (s *survey) itemAt(group string, p spec.MountedPlace) item {
 	if p.Volume == "" {
@@ -248,7 +242,7 @@ func (s *survey) itemAt(group string, p spec.MountedPlace) item {
 	}
 	v := s.volumes[p.Volume]
 	isOwn := v.Labels[projectLabel] == group || p.HasGeneratedName()
-	stored := project.Stored{Group: group, Name: spec.MountedPlace{Volume: p.Volume}.String(), Path: s.pathOf(p.Volume), External: !isOwn || v.Options["device"] != ""}
+	stored := project.Stored{Group: group, Name: spec.MountedPlace{Volume: p.Volume}.String(), Path: v.Path, External: !isOwn || v.Options["device"] != ""}
 	return item{Stored: stored, volume: p.Volume}
 }
 

@@ -16,6 +16,7 @@ import (
 	"github.com/corebox-os/corebox/pkg/app/reconcile/observe"
 	"github.com/corebox-os/corebox/pkg/app/reconcile/spec"
 	"github.com/corebox-os/corebox/pkg/app/reconcile/state"
+	"github.com/corebox-os/corebox/pkg/base/lists"
 	"github.com/corebox-os/corebox/pkg/base/size"
 	"github.com/corebox-os/corebox/pkg/box/projectdir"
 	"github.com/corebox-os/corebox/pkg/model/condition"
@@ -100,10 +101,7 @@ func (s *survey) containerData(ctx context.Context, boxd client.APIClient, l pro
 		if err != nil {
 			return nil, fmt.Errorf("cannot inspect the container %.12s: %w", c.ID, err)
 		}
-		var mounts []spec.MountedPlace
-		for _, m := range found.Container.Mounts {
-			mounts = append(mounts, spec.MountedPlace{Target: m.Destination})
-		}
+		mounts := lists.Map(found.Container.Mounts, func(m container.MountPoint) spec.MountedPlace { return spec.MountedPlace{Target: m.Destination} })
 		service := c.Labels[condition.ServiceLabel]
 		paths, isPartial := findUnmounted(ctx, containerfs.Of(found.Container, mounts), mounts)
 		for _, u := range paths {

@@ -49,7 +49,7 @@ func (s *survey) unmanaged(f *state.Facts) []project.Stored {
 		}
 	}
 	for _, name := range slices.Sorted(maps.Keys(s.volumes)) {
-		path := s.pathOf(name)
+		path := s.volumes[name].Path
 		isOfApplication := slices.ContainsFunc(s.items, func(one item) bool { return one.Path == path })
 		isAbandoned := spec.MountedPlace{Volume: name}.HasGeneratedName() && !isMounted[name]
 		if isOfApplication || isAbandoned || isManaged(s.volumes[name].Labels) {

@@ -5,6 +5,7 @@ import (
 	"encoding/json"
 	"io/fs"
 	"path/filepath"
+	"strings"
 	"time"
 
 	"github.com/moby/moby/api/types/container"
@@ -13,6 +14,7 @@ import (
 	"github.com/corebox-os/corebox/pkg/app/reconcile/shipping"
 	"github.com/corebox-os/corebox/pkg/app/reconcile/spec"
 	"github.com/corebox-os/corebox/pkg/app/reconcile/state"
+	"github.com/corebox-os/corebox/pkg/base/lists"
 	"github.com/corebox-os/corebox/pkg/box/entrance"
 	"github.com/corebox-os/corebox/pkg/model/project"
 )
@@ -90,9 +92,6 @@ func (Observer) WroteBetween(paths []string, from, to time.Time) (wrote bool) {
 }
 
 // Stamp changes with the content of some paths, unless they are too large.
-func (Observer) Stamp(paths []string) (all string) {
-	for _, name := range paths {
-		all += Stamp(name)
-	}
-	return all
+func (Observer) Stamp(paths []string) string {
+	return strings.Join(lists.Map(paths, Stamp), "")
 }

@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"maps"
+	"net/netip"
 	"path"
 	"slices"
 	"strconv"
@@ -23,6 +24,7 @@ import (
 	"github.com/corebox-os/corebox/pkg/app/census"
 	"github.com/corebox-os/corebox/pkg/app/reconcile/spec"
 	"github.com/corebox-os/corebox/pkg/app/reconcile/state"
+	"github.com/corebox-os/corebox/pkg/base/lists"
 	"github.com/corebox-os/corebox/pkg/box/infokey"
 	"github.com/corebox-os/corebox/pkg/model/condition"
 	"github.com/corebox-os/corebox/pkg/model/project"
@@ -43,9 +45,7 @@ func (v observation) findContainers(ctx context.Context, last *census.Inspection
 	if err != nil {
 		return err
 	}
-	for _, c := range v.Engine.Containers {
-		v.Containers = append(v.Containers, v.inspected(c))
-	}
+	v.Containers = lists.Map(v.Engine.Containers, v.inspected)
 	return nil
 }
 
@@ -221,9 +221,7 @@ func (v observation) findNetworks(ctx context.Context) error {
 				return fmt.Errorf("cannot read the network %s: %w", n.Key, err)
 			}
 		}
-		for _, config := range found.IPAM.Config {
-			n.Subnets = append(n.Subnets, config.Subnet)
-		}
+		n.Subnets = lists.Map(found.IPAM.Config, func(config network.IPAMConfig) netip.Prefix { return config.Subnet })
 		v.Networks = append(v.Networks, n)
 	}
 	if v.Purpose != spec.Trial && !v.Preview { // no other plan can refuse

@@ -259,12 +259,8 @@ func (v observation) inspectNode() {
 	listeners := map[string]map[uint16][]netip.Addr{} // by protocol
 	for _, s := range v.Services {
 		paths = append(paths, s.Devices...)
-		for _, entry := range s.VolumeEntries() {
-			paths = append(paths, path.Clean(entry.Source))
-		}
-		for _, wanted := range s.Volumes {
-			paths = append(paths, wanted.BoundPath())
-		}
+		paths = append(paths, lists.Map(s.VolumeEntries(), func(entry spec.VolumeEntry) string { return path.Clean(entry.Source) })...)
+		paths = append(paths, lists.Map(s.Volumes, spec.Resource.BoundPath)...)
 		for _, n := range s.Networks {
 			_, err := net.InterfaceByName(n.Parent())
 			v.Interfaces[n.Parent()] = err == nil

@@ -79,18 +79,16 @@ func (s *Tree) hasJournal(root roots, name string) bool {
 
 // withheldIn returns the files of a mount that the project still has.
 func (s *Tree) withheldIn(source string) []string {
-	withheld := s.withheld
-	return slices.DeleteFunc(slices.Sorted(maps.Keys(withheld)), func(name string) bool {
-		return withheld[name].Released || s.sourceOf(name) != source || s.wanted[name] == ""
+	return slices.DeleteFunc(slices.Sorted(maps.Keys(s.withheld)), func(name string) bool {
+		return s.withheld[name].Released || s.sourceOf(name) != source || s.wanted[name] == ""
 	})
 }
 
 // accept gives receipts to the files that count as delivered without being written.
 func (s delivery) accept(root roots, receipts map[string]string, selects func(name string) bool) error {
-	withheld := s.withheld
-	wasEmpty := len(withheld) == 0
+	wasEmpty := len(s.withheld) == 0
 	if s.isTrial() { // the trial of another document makes a release final
-		maps.DeleteFunc(withheld, func(_ string, w withholding) bool { return w.Released && w.Document != s.Document })
+		maps.DeleteFunc(s.withheld, func(_ string, w withholding) bool { return w.Released && w.Document != s.Document })
 	}
 	for name, f := range s.files {
 		treatment := s.treat(name)
@@ -100,20 +98,19 @@ func (s delivery) accept(root roots, receipts map[string]string, selects func(na
 		}
 		isNews := treatment == state.Receive || treatment == state.Withhold && contentOf(receipts[name]) != contentOf(fingerprint(f))
 		if isNews && !f.Mode.IsDir() && !isAsWritten(root, name, fingerprint(f)) {
-			withheld[name] = withholding{}
+			s.withheld[name] = withholding{}
 		}
 		receipts[name] = fingerprint(f)
 	}
-	if wasEmpty && len(withheld) == 0 {
+	if wasEmpty && len(s.withheld) == 0 {
 		return nil
 	}
-	return state.Write(s.local, withheldFile, spec.Encode(withheld))
+	return state.Write(s.local, withheldFile, spec.Encode(s.withheld))
 }
 
 // deliverFile is writeFile, which also records what becomes of a withheld file.
 func (s delivery) deliverFile(root roots, f project.File, receipt string) error {
-	withheld := s.withheld
-	w, isListed := withheld[f.Path]
+	w, isListed := s.withheld[f.Path]
 	takesBack := w.Released && slices.Contains(s.reopened, f.Path)
 	wasAbsent := takesBack && s.replaced[f.Path].Receipt != fingerprint(f)
 	var err error
@@ -126,11 +123,11 @@ func (s delivery) deliverFile(root roots, f project.File, receipt string) error 
 	case err != nil, !isListed:
 		return err
 	case takesBack:
-		withheld[f.Path] = withholding{}
+		s.withheld[f.Path] = withholding{}
 	case slices.Contains(s.reopened, f.Path):
-		withheld[f.Path] = withholding{Released: true, Document: s.Document}
+		s.withheld[f.Path] = withholding{Released: true, Document: s.Document}
 	default:
-		delete(withheld, f.Path)
+		delete(s.withheld, f.Path)
 	}
-	return state.Write(s.local, withheldFile, spec.Encode(withheld))
+	return state.Write(s.local, withheldFile, spec.Encode(s.withheld))
 }

@@ -37,28 +37,27 @@ func stillHas(root roots, name string, owner project.Owner) bool {
 // updateOwners changes the owners that a revision has changed, in place, so that no service restarts for it. It
 // leaves the other owners, which a service may have chosen.
 func (s delivery) updateOwners(root roots, concerns func(name string) bool) error {
-	given := s.given
-	before := maps.Clone(given)
+	before := maps.Clone(s.given)
 	for name, f := range s.files {
 		owner, hasOwner := s.owners[name]
-		if !concerns(name) || owner == given[name] {
+		if !concerns(name) || owner == s.given[name] {
 			continue
 		}
-		wasInitial := !hasOwner && given[name].Initial
-		if !owner.Initial && !wasInitial && stillHas(root, name, given[name]) {
+		wasInitial := !hasOwner && s.given[name].Initial
+		if !owner.Initial && !wasInitial && stillHas(root, name, s.given[name]) {
 			if err := s.setOwner(root, name, f); err != nil {
 				return fmt.Errorf("cannot change the owner of %s: %w", s.local.Path(project.FilesDir, name), err)
 			}
 		} else if !stillHas(root, name, owner) {
 			continue
 		}
-		given[name] = owner
+		s.given[name] = owner
 		if !hasOwner {
-			delete(given, name)
+			delete(s.given, name)
 		}
 	}
-	if maps.Equal(before, given) {
+	if maps.Equal(before, s.given) {
 		return nil
 	}
-	return state.Write(s.local, ownersFile, spec.Encode(given))
+	return state.Write(s.local, ownersFile, spec.Encode(s.given))
 }

@@ -1,9 +1,7 @@
 package state
 
 import (
-	"maps"
-	"slices"
-
+	"github.com/corebox-os/corebox/pkg/base/lists"
 	"github.com/corebox-os/corebox/pkg/box/datarecord"
 )
 
@@ -25,9 +23,7 @@ func (r Record) NoteDebt(service string, debt datarecord.Service) {
 func (f *Facts) LastSeen(r Record, service, path string) datarecord.Entry {
 	all := []Data{r.Data[service]}
 	for _, record := range []Record{r, f.Donor} {
-		for _, name := range slices.Sorted(maps.Keys(record.Data)) {
-			all = append(all, record.Data[name])
-		}
+		all = append(all, lists.InKeyOrder(record.Data)...)
 	}
 	for _, d := range all {
 		for _, p := range d.Service().Places {

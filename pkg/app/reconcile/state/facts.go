@@ -219,14 +219,12 @@ func (c *Container) IsByHand() bool { return c.Group == "" && c.ConfigHash != ""
 
 // HasMounts reports whether the container has all of some.
 func (c *Container) HasMounts(mounts []mount.Mount) bool {
-	for _, m := range mounts {
-		if !slices.ContainsFunc(c.Mounts, func(has spec.MountedPlace) bool {
+	isMissing := func(m mount.Mount) bool {
+		return !slices.ContainsFunc(c.Mounts, func(has spec.MountedPlace) bool {
 			return has.Target == m.Target && cmp.Or(has.Volume, has.Source) == m.Source
-		}) {
-			return false
-		}
+		})
 	}
-	return true
+	return !slices.ContainsFunc(mounts, isMissing)
 }
 
 // Containers come newest first, and so before the containers that they depend on.

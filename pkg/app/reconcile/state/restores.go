@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/corebox-os/corebox/pkg/app/reconcile/spec"
+	"github.com/corebox-os/corebox/pkg/base/lists"
 	"github.com/corebox-os/corebox/pkg/model/codec"
 )
 
@@ -77,10 +78,8 @@ func (r Restore) Done() (all []Restore) {
 
 // Of returns the restore in Done that a revision has made, or nil.
 func (r Restore) Of(revision int) *Restore {
-	for _, done := range r.Done() {
-		if done.Revision == revision {
-			return &done
-		}
+	if done, found := lists.Find(r.Done(), func(done Restore) bool { return done.Revision == revision }); found {
+		return &done
 	}
 	return nil
 }

@@ -19,6 +19,7 @@ import (
 	"github.com/corebox-os/corebox/pkg/app/backup/restic"
 	"github.com/corebox-os/corebox/pkg/app/backup/transfer"
 	"github.com/corebox-os/corebox/pkg/app/reconcile/state"
+	"github.com/corebox-os/corebox/pkg/base/lists"
 	"github.com/corebox-os/corebox/pkg/base/size"
 )
 
@@ -85,10 +86,8 @@ func (r *Repository) Download(ctx context.Context, s transfer.Snapshot, name, to
 	}
 	selection := []string{"--include", name}
 	if len(without) > 0 { // restic takes only one of the two options
-		selection = nil
-		for _, other := range slices.Concat(state.Without(s.Paths, func(top string) bool { return top == name }), without) {
-			selection = append(selection, "--exclude", literalPattern.Replace(other))
-		}
+		others := slices.Concat(state.Without(s.Paths, func(top string) bool { return top == name }), without)
+		selection = lists.FlatMap(others, func(other string) []string { return []string{"--exclude", literalPattern.Replace(other)} })
 	}
 	one := Run{Args: slices.Concat([]string{"restore", s.ID, "--no-lock", "--target", target}, selection, []string{"--sparse"})}
 	one.Mounts = []mount.Mount{operation.Bind(dir, path.Join(target, path.Dir(name)), false)}
@@ -112,10 +111,8 @@ func (r *Repository) DumpOf(ctx context.Context, s transfer.Snapshot) (transfer.
 	if err != nil {
 		return s, err
 	}
-	for _, dump := range transfer.WithoutOriginals(all) {
-		if dump.Tag(transfer.DumpOfTag) != "" {
-			return dump, r.CheckWhole(ctx, dump, false)
-		}
+	if dump, found := lists.Find(transfer.WithoutOriginals(all), func(s transfer.Snapshot) bool { return s.Tag(transfer.DumpOfTag) != "" }); found {
+		return dump, r.CheckWhole(ctx, dump, false)
 	}
 	return s, fmt.Errorf("the repository no longer has the dump of the snapshot %.8s; choose another with --snapshot", s.ID)
 }

@@ -78,8 +78,7 @@ func (r *Repository) container(one Run) client.ContainerCreateOptions {
 	if slices.Contains(one.Args, "--time") { // which restic reads in its own time zone
 		environment = append(slices.DeleteFunc(environment, func(entry string) bool { return strings.HasPrefix(entry, "TZ=") }), "TZ=UTC")
 	}
-	host := &container.HostConfig{NetworkMode: "host", LogConfig: container.LogConfig{Type: "none"}}
-	host.Mounts = mounts
+	host := &container.HostConfig{NetworkMode: "host", LogConfig: container.LogConfig{Type: "none"}, Mounts: mounts}
 	if !r.HasNoCache {
 		host.Mounts = append(host.Mounts, operation.Bind(r.Op.Local.Path("restic"), "/cache", false))
 	}

@@ -25,6 +25,7 @@ import (
 	"github.com/corebox-os/corebox/pkg/app/reconcile/spec"
 	"github.com/corebox-os/corebox/pkg/app/reconcile/state"
 	"github.com/corebox-os/corebox/pkg/base/atomicfile"
+	"github.com/corebox-os/corebox/pkg/base/lists"
 	"github.com/corebox-os/corebox/pkg/model/project"
 )
 
@@ -137,10 +138,7 @@ func (c *Conversion) Stage(ctx context.Context) (filled []staging.Arrival, err e
 	if err != nil {
 		return nil, err
 	}
-	held := locate.LocalPlaces(c.clusters)
-	for _, a := range arrivals {
-		held = append(held, a.Place)
-	}
+	held := append(locate.LocalPlaces(c.clusters), lists.Map(arrivals, func(a staging.Arrival) spec.MountedPlace { return a.Place })...)
 	if err := c.op.Vacate(ctx, held); err != nil { // whatever revision comes, no second server starts on the real data
 		return nil, err
 	}
