@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/corebox-os/corebox/pkg/base/lists"
 	"github.com/corebox-os/corebox/scripts/image/debian"
 	"github.com/corebox-os/corebox/scripts/image/root"
 )
@@ -40,10 +41,7 @@ func (b *builder) fillExtension(s *base, system *root.Tree, e *extension) error 
 	if err := b.addExtensionModules(s, e); err != nil {
 		return err
 	}
-	var dirs []string
-	for _, p := range pool.packages {
-		dirs = append(dirs, pool.archive.Dir(p))
-	}
+	dirs := lists.Map(pool.packages, pool.archive.Dir)
 	if err := e.tree.Libraries(dirs); err != nil {
 		return fmt.Errorf("%w; add the library's package to %s, and run 'make lock'", err, e.source("packages"))
 	}

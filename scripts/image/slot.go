@@ -9,6 +9,7 @@ import (
 
 	"github.com/cavaliergopher/cpio"
 
+	"github.com/corebox-os/corebox/pkg/base/lists"
 	"github.com/corebox-os/corebox/pkg/disk/layout"
 	"github.com/corebox-os/corebox/pkg/disk/uki"
 	"github.com/corebox-os/corebox/pkg/disk/verity"
@@ -51,10 +52,7 @@ func (b *builder) rootImage(s *base, tree *root.Tree, dir string) (verity.Hash, 
 	image := filepath.Join(dir, "root.erofs")
 	// The initramfs has copies of these modules. The download holds them once only if both are
 	// within the 128 MiB that zstd looks back; see also layout.Disk.KernelsLast.
-	var early []string
-	for _, file := range s.early {
-		early = append(early, filepath.Join("usr/lib/modules", s.kernel, file))
-	}
+	early := lists.Map(s.early, func(file string) string { return filepath.Join("usr/lib/modules", s.kernel, file) })
 	seed, err := s.erofs(tree, image, early...)
 	if err != nil {
 		return verity.Hash{}, err

@@ -10,6 +10,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/corebox-os/corebox/pkg/base/lists"
 	"github.com/corebox-os/corebox/scripts/image/debian"
 	"github.com/corebox-os/corebox/scripts/image/root"
 )
@@ -210,10 +211,7 @@ func manifestLine(p debian.Package) string {
 
 // manifest lists what the image was really made of.
 func (s *base) manifest(t *root.Tree) error {
-	var lines []string
-	for _, p := range s.packages {
-		lines = append(lines, manifestLine(p))
-	}
+	lines := lists.Map(s.packages, manifestLine)
 	slices.Sort(lines)
 	t.Text(manifestPath, []byte(strings.Join(lines, "")))
 	return nil

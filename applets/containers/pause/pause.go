@@ -8,12 +8,8 @@ import (
 
 // Main waits for SIGTERM.
 func Main(c *cli.Call) error {
-	operands, err := c.Options("", "pause").Parse()
-	if err != nil {
+	if err := c.Options("", "pause").ParseNone(); err != nil {
 		return err
-	}
-	if len(operands) > 0 {
-		return cli.Usagef("unexpected operand %q", operands[0])
 	}
 	pause.Wait()
 	return nil

@@ -43,12 +43,8 @@ func Main(c *cli.Call) error {
 	o.Flag(&s.Patient, 0, "patient", "do not block addresses after repeated failures")
 	o.Value(&s.Root, 0, "root", "DIR", "read etc/passwd, etc/shadow and etc/ssh below DIR")
 	o.Flag(&isConnection, 'i', "connection", "serve one connection on standard input (used internally)")
-	operands, err := o.Parse()
-	if err != nil {
+	if err := o.ParseNone(); err != nil {
 		return err
-	}
-	if len(operands) > 0 {
-		return cli.Usagef("unexpected operand %q", operands[0])
 	}
 	// A log that nobody reads any more is no reason to end anybody's session.
 	signal.Notify(make(chan os.Signal, 1), syscall.SIGPIPE)

@@ -21,6 +21,7 @@ import (
 	"github.com/corebox-os/corebox/pkg/base/lists"
 	"github.com/corebox-os/corebox/pkg/cluster/local"
 	"github.com/corebox-os/corebox/pkg/cluster/registry"
+	"github.com/corebox-os/corebox/pkg/control/pools"
 	"github.com/corebox-os/corebox/pkg/control/rollout"
 	"github.com/corebox-os/corebox/pkg/model/errcode"
 	"github.com/corebox-os/corebox/pkg/model/permit"
@@ -60,6 +61,9 @@ func (c inspectVerbs) reboot(ctx *ucli.Context) error {
 		own, _ := local.FindRoot().State() // a workstation has none
 		names, down, err := r.plan(cluster, selector, ctx.Args().Slice(), own.Node.Name)
 		if err != nil {
+			return err
+		}
+		if err := r.checkPermits(ctx.Context, names); err != nil {
 			return err
 		}
 		if len(down) > 0 {
@@ -109,6 +113,24 @@ func (r reboot) plan(cluster overview.Cluster, selector rollout.Selector, named 
 	rank[own] = 2
 	slices.SortStableFunc(names, func(a, b string) int { return cmp.Compare(rank[a], rank[b]) })
 	return names, down, nil
+}
+
+// checkPermits refuses what the nodes' permits would refuse at present, however long the command waited.
+func (r reboot) checkPermits(ctx context.Context, names []string) error {
+	if r.isForced {
+		return nil
+	}
+	cluster, err := pools.Read(ctx, r.reader.Store)
+	if err != nil {
+		return err
+	}
+	facts := cluster.Facts(nil)
+	for _, name := range names {
+		if refusal := facts.Ask(permit.Disruption{Node: name}); refusal != nil && !refusal.Passes {
+			return fmt.Errorf("cannot reboot %s now, %s; --force reboots it all the same", name, refusal.Reason)
+		}
+	}
+	return nil
 }
 
 // rebootable returns a node, unless the store needs it for its quorum.
@@ -178,7 +200,7 @@ func (r reboot) attempt(ctx context.Context, name string) error {
 		return err
 	}
 	before := workingNode{entry: node.Entry}
-	if r.waits {
+	if r.waits && cluster.Store.Quorum { // without one, the node would only wait for the store
 		before.services, _ = r.reader.RunningOn(ctx, name) // a reboot may be the repair of what prevents this
 		before.baseline, err = r.captureBaseline(ctx, node.Node)
 		if err != nil {

@@ -23,12 +23,8 @@ func Main(c *cli.Call) error {
 	o.Flag(&total, 't', "total", "add a line with the totals")
 	o.Value(&seconds, 's', "seconds", "N", "repeat every N seconds")
 	o.Value(&count, 'c', "count", "N", "exit after N reports")
-	operands, err := o.Parse()
-	if err != nil {
+	if err := o.ParseNone(); err != nil {
 		return err
-	}
-	if len(operands) > 0 {
-		return cli.Usagef("unexpected operand %q", operands[0])
 	}
 	show := func(n uint64) string { return fmt.Sprint(n >> 10) }
 	switch {

@@ -137,12 +137,8 @@ func lookUp(name string) (person, error) {
 
 // Whoami prints the name of the user whose rights the process has.
 func Whoami(c *cli.Call) error {
-	operands, err := c.Options("", "whoami").Parse()
-	if err != nil {
+	if err := c.Options("", "whoami").ParseNone(); err != nil {
 		return err
-	}
-	if len(operands) > 0 {
-		return cli.Usagef("unexpected operand %q", operands[0])
 	}
 	var names owner.Names
 	fmt.Fprintln(c.Out, names.User(uint32(os.Geteuid())))

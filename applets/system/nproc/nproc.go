@@ -17,12 +17,8 @@ func Main(c *cli.Call) error {
 	o := c.Options("", "make -j$(nproc)")
 	o.Flag(&all, 0, "all", "print the number of installed CPUs")
 	o.Value(&ignore, 0, "ignore", "N", "exclude N CPUs, leaving at least one")
-	operands, err := o.Parse()
-	if err != nil {
+	if err := o.ParseNone(); err != nil {
 		return err
-	}
-	if len(operands) > 0 {
-		return cli.Usagef("unexpected operand %q", operands[0])
 	}
 	n := runtime.NumCPU()
 	if all {

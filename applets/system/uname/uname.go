@@ -39,12 +39,8 @@ func Main(c *cli.Call) error {
 	for i := range parts {
 		o.Flag(&parts[i].wanted, parts[i].letter, parts[i].long, parts[i].help)
 	}
-	operands, err := o.Parse()
-	if err != nil {
+	if err := o.ParseNone(); err != nil {
 		return err
-	}
-	if len(operands) > 0 {
-		return cli.Usagef("unexpected operand %q", operands[0])
 	}
 	var shown []string
 	for _, p := range parts {

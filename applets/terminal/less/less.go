@@ -12,6 +12,7 @@ import (
 
 	"github.com/corebox-os/corebox/applets/terminal/less/internal/pager"
 	"github.com/corebox-os/corebox/pkg/base/cli"
+	"github.com/corebox-os/corebox/pkg/base/tasks"
 	"github.com/corebox-os/corebox/pkg/base/terminal"
 	"github.com/corebox-os/corebox/pkg/base/tty"
 )
@@ -113,10 +114,7 @@ func (opts *options) show(c *cli.Call, names []string, commands string) error {
 		more, ended := make(chan struct{}, 1), make(chan struct{})
 		go func() {
 			spool.Fill(os.Stdin, func() {
-				select {
-				case more <- struct{}{}:
-				default:
-				}
+				tasks.Wake(more)
 				screen.Wake()
 			})
 			close(ended)

@@ -23,7 +23,9 @@ const maxExtents = 20_000
 const tarBlock = 512
 
 // PackSparse is Pack with holes left out, as in GNU tar's sparse format 1.0.
-func PackSparse(w io.Writer, file, name string) error { return packWhole(w, &Packer{Raw: w}, file, name) }
+func PackSparse(w io.Writer, file, name string) error {
+	return packWhole(w, &Packer{Raw: w}, file, name)
+}
 
 // extents returns where a file of the given size has data. ok is false if it has no holes or
 // the file system cannot tell. Of too many holes the smallest are treated as data.

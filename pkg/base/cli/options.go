@@ -108,6 +108,15 @@ func optionNames(short rune, long, arg string) string {
 	return fmt.Sprintf("-%c, %s", short, names)
 }
 
+// ParseNone is Parse for a tool that takes no operand.
+func (o *Options) ParseNone() error {
+	operands, err := o.Parse()
+	if err == nil && len(operands) > 0 {
+		err = Usagef("unexpected operand %q", operands[0])
+	}
+	return err
+}
+
 // ParseSome is Parse for a tool that needs an operand, such as a "file".
 func (o *Options) ParseSome(what string) ([]string, error) {
 	operands, err := o.Parse()

@@ -7,6 +7,8 @@ import (
 	"path/filepath"
 
 	"github.com/opencontainers/cgroups"
+
+	"github.com/corebox-os/corebox/pkg/base/lists"
 )
 
 // Delegate lets a user manage the cgroups below a cgroup, but not its own limits
@@ -16,10 +18,7 @@ func Delegate(cgroup string, owner int) error {
 	if !cgroups.IsCgroup2UnifiedMode() {
 		dir, files = filepath.Join(cgroupRoot, "systemd", cgroup), []string{".", "cgroup.procs", "tasks"}
 	}
-	var errs []error
-	for _, name := range files {
-		errs = append(errs, os.Chown(filepath.Join(dir, name), owner, owner))
-	}
+	errs := lists.Map(files, func(name string) error { return os.Chown(filepath.Join(dir, name), owner, owner) })
 	if err := errors.Join(errs...); err != nil {
 		return fmt.Errorf("cannot delegate the cgroup %s: %w", cgroup, err)
 	}

@@ -107,3 +107,17 @@ func (c Cluster) addName(key string) {
 		c.Services[node] = slices.Insert(c.Services[node], at, name)
 	}
 }
+
+// Read returns the cluster as it is now.
+func Read(ctx context.Context, store *clientv3.Client) (Cluster, error) {
+	var s Source
+	if err := keyspace.NewCopy(s.Bindings()...).Load(ctx, store); err != nil {
+		return Cluster{}, err
+	}
+	note, err := s.ReadVoters().Run(ctx, store)
+	if err != nil {
+		return Cluster{}, err
+	}
+	note()
+	return s.Cluster(), nil
+}

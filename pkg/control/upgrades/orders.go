@@ -142,3 +142,6 @@ func (o Order) IsOf(images []Image) bool {
 	}
 	return shared > 0
 }
+
+// Forces reports whether a node may skip its permit. The operator has judged the cluster as it was then, so that ends soon.
+func (o Order) Forces(now time.Time) bool { return o.Force && now.Sub(o.Time) < 10*time.Minute }

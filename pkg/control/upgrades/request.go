@@ -82,6 +82,9 @@ func (s State) After(r Request, c Caller, nodes []registry.Entry, now time.Time)
 	if r.Terms.Force && !r.Terms.IsForOneNode() {
 		return Orders{}, errors.New("--force takes one --node, because it may cost the quorum or cut a migration short")
 	}
+	if r.Terms.Force && r.Verb == HandOver && s.Orders.IsPaused {
+		return Orders{}, errors.New("upgrades are paused, so nothing was changed; run 'nodectl upgrade --resume' first")
+	}
 	options, err := r.options(nodes)
 	if err != nil {
 		return Orders{}, err
@@ -91,7 +94,7 @@ func (s State) After(r Request, c Caller, nodes []registry.Entry, now time.Time)
 	next.Strategy = next.Strategy.With(options)
 	next.Upgrades = map[string]Order{}
 	for name, order := range s.Orders.Upgrades {
-		order.Strategy = next.Strategy
+		order.Strategy, order.Force = next.Strategy, order.Force && r.Verb == Adjust // whoever resumes has not agreed to it
 		next.Upgrades[name] = order
 	}
 	switch r.Verb {
@@ -163,7 +166,7 @@ func (s State) handOver(r Request, c Caller, strategy rollout.Strategy, now time
 		return Order{}, fmt.Errorf("cannot undo the rollback of %s: %w", last.Version(), ErrNeedsOperator)
 	case isSame && !r.Terms.Retry:
 		next.Attempt, next.Canaries = last.Attempt, last.Canaries
-		if slices.Equal(last.Nodes, next.Nodes) && slices.Equal(last.Selector, next.Selector) { // as at each run of the timer
+		if slices.Equal(last.Nodes, next.Nodes) && slices.Equal(last.Selector, next.Selector) && !next.Force { // as at each run of the timer
 			next.Time, next.Author, next.Commit = last.Time, last.Author, cmp.Or(next.Commit, last.Commit)
 		}
 	case isSame:

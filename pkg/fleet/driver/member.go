@@ -181,7 +181,7 @@ func (m *member) reassess() {
 		m.keep()
 	case isSilent && m.record.Step != "" && m.turnAge() < m.order.Timeout: // an earlier order has it reboot
 		m.record.Standing, m.record.Text, m.condition = upgrades.Waiting, elsewhere().Text, rollout.Later
-	case was == upgrades.Staged && m.record.Step == upgrades.PutOff && !m.order.Force && f.IsUpdatingTo(m.goal()) && !f.isMidway() && f.Status.Running.Version != m.goal():
+	case was == upgrades.Staged && m.record.Step == upgrades.PutOff && !m.order.Forces(m.now) && f.IsUpdatingTo(m.goal()) && !f.isMidway() && f.Status.Running.Version != m.goal():
 		m.keep()
 	case was == upgrades.Failed && a.Standing != upgrades.Current:
 		m.keep()

@@ -211,7 +211,7 @@ func (p *pass) advance(name string, all []*member) upgrades.Course {
 			release.Hosts = append(release.Hosts, m.host())
 		}
 	}
-	if !order.Force {
+	if !order.Forces(p.now) {
 		release.Permit, release.IsRepair = p.permitFacts(name, all), order.IsForOneNode()
 	}
 	next := release.Advance()

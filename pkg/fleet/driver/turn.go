@@ -183,7 +183,7 @@ func (m *member) send() {
 	m.record.Step, m.record.HasDetail = upgrades.Sending, false
 	switch {
 	case m.order.GoesBack:
-		m.record.Text, m.request = "going back to "+m.record.Goal, request{verb: rollBack, order: nodeapi.UpgradeOrder{Force: m.order.Force}}
+		m.record.Text, m.request = "going back to "+m.record.Goal, request{verb: rollBack, order: nodeapi.UpgradeOrder{Force: m.order.Forces(m.now)}}
 	case upgrades.IsChannel(m.record.Upgrade):
 		m.record.Text, m.request = "may reboot into "+m.record.Goal, request{verb: check}
 	default:
@@ -205,7 +205,7 @@ func (m *member) sendBundle() {
 	if m.record.NeedsWhole {
 		m.record.Text += ", because the delta does not apply"
 	}
-	order := nodeapi.UpgradeOrder{Root: image.Root, Now: m.order.Now, Retry: m.mayEndHalt(), IsRepair: m.order.IsForOneNode(), Force: m.order.Force}
+	order := nodeapi.UpgradeOrder{Root: image.Root, Now: m.order.Now, Retry: m.mayEndHalt(), IsRepair: m.order.IsForOneNode(), Force: m.order.Forces(m.now)}
 	m.request = request{verb: send, bundle: bundle, order: order}
 }
 

@@ -10,13 +10,13 @@ import (
 	"github.com/corebox-os/corebox/pkg/testbed/kvtest"
 )
 
-// traffic returns the sums of all nodes and controllers.
+// traffic returns the sums of all nodes and controllers. It leaves out the heartbeats, which an idle fleet has too.
 func (f *fleet) traffic() (requests, bytes int) {
 	var conns []*kvtest.Conn
 	f.edit(func() { conns = f.conns[1:] }) // the first is the test's own
 	for _, conn := range conns {
 		t := conn.Traffic()
-		requests, bytes = requests+t.Requests+t.KeepAlives, bytes+t.Sent+t.Received
+		requests, bytes = requests+t.Requests, bytes+t.Sent+t.Received
 	}
 	return requests, bytes
 }

@@ -34,11 +34,12 @@ const (
 
 // An update is what an updater has on disk besides its status, and its present work.
 type update struct {
-	isRepair bool
-	isActive bool // the next boot starts it
-	worked   baseline.Baseline[string]
-	isAiling bool // the running release has failed late
-	cancel   context.CancelFunc
+	isRepair  bool
+	isActive  bool // the next boot starts it
+	worked    baseline.Baseline[string]
+	isUnasked bool // a fault has started the release on trial, so its fallback is a fault too
+	isAiling  bool // the running release has failed late
+	cancel    context.CancelFunc
 }
 
 func (n *node) strategy() string {
@@ -215,6 +216,7 @@ func (n *node) startUpdater() {
 	n.isAiling = false
 	switch {
 	case n.isActive:
+		n.isUnasked = n.isLost
 		n.isActive, s.Running, s.Other = false, control.Slot{Version: s.Update.Version}, control.Slot{Version: s.Running.Version, Status: "good"}
 		n.wait(control.Trial, "", "")
 		n.drain(drainer.Update, true)
@@ -261,6 +263,10 @@ func (n *node) fallBack(reason string) {
 	}
 	n.status.Rejected = map[string]string{n.status.Running.Version: reason}
 	n.wait(control.Rebooting, "", "")
-	n.checkMigration()
+	if n.isLost = n.isUnasked; n.isLost {
+		n.lastFault = time.Now()
+	} else {
+		n.checkMigration()
+	}
 	n.stop(bootTime)
 }

@@ -128,6 +128,31 @@ func TestANodeThatSaysNotNowHoldsUpNoOther(t *testing.T) {
 	}
 }
 
+func TestAForcedUpgradeDoesNotLieInWait(t *testing.T) {
+	force := func(f *fleet) error {
+		terms := upgrades.Terms{Nodes: []string{"a"}, Force: true, Timeout: time.Hour}
+		_, err := f.Order(f.ctx, registry.Node{}, upgrades.Request{Verb: upgrades.HandOver, Images: f.state.Orders.Upgrades[upgrades.Release].Images, Terms: terms})
+		return err
+	}
+	simulate(t, 3, func(t *testing.T, f *fleet) {
+		f.set("c", off)
+		require.NoError(t, f.hand("2"))
+		f.run(Pause, Options{})
+		require.ErrorContains(t, force(f), "nothing was changed")
+		_, err := f.Order(f.ctx, registry.Node{}, upgrades.Request{Verb: upgrades.Resume})
+		require.NoError(t, err)
+		require.Equal(t, "111", f.after(aWhile))
+
+		f.set("a", off)
+		require.NoError(t, force(f))
+		f.after(time.Hour)
+		f.set("a", on)
+		require.Equal(t, "111", f.after(aWhile))
+		require.NoError(t, force(f))
+		require.Equal(t, "211", f.after(aWhile))
+	})
+}
+
 func TestOnlyAnOperatorForcesOneNode(t *testing.T) {
 	simulate(t, 3, func(t *testing.T, f *fleet) {
 		f.set("c", off)

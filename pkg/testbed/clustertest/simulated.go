@@ -20,6 +20,7 @@ import (
 
 	"github.com/corebox-os/corebox/pkg/app/node/follower"
 	"github.com/corebox-os/corebox/pkg/base/clock"
+	"github.com/corebox-os/corebox/pkg/base/lists"
 	"github.com/corebox-os/corebox/pkg/base/version"
 	"github.com/corebox-os/corebox/pkg/cluster/authority"
 	"github.com/corebox-os/corebox/pkg/cluster/enroll"
@@ -245,10 +246,7 @@ func ownKeys(name string) [][]string {
 
 // await reads keys again after each change and each broken stream.
 func (s *Simulated) await(keys []string) {
-	var reads []clientv3.Op
-	for _, key := range keys {
-		reads = append(reads, clientv3.OpGet(key, clientv3.WithSerializable()))
-	}
+	reads := lists.Map(keys, func(key string) clientv3.Op { return clientv3.OpGet(key, clientv3.WithSerializable()) })
 	for s.ctx.Err() == nil {
 		reply, err := s.link.Store.Txn(s.ctx).Then(reads...).Commit()
 		if err == nil {

@@ -16,6 +16,7 @@ import (
 	"mvdan.cc/sh/v3/syntax"
 
 	"github.com/corebox-os/corebox/pkg/base/signame"
+	"github.com/corebox-os/corebox/pkg/base/tasks"
 )
 
 // traps holds what `trap` set, by the signal's name without SIG, or EXIT or a hook.
@@ -75,10 +76,7 @@ func (s *signals) catch(interrupted *atomic.Bool, list ...os.Signal) {
 					interrupted.Store(true)
 				}
 				unix.Write(s.wake[1], []byte{0})
-				select {
-				case s.arrived <- struct{}{}:
-				default:
-				}
+				tasks.Wake(s.arrived)
 			}
 		}()
 	}

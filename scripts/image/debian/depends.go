@@ -3,6 +3,8 @@ package debian
 import (
 	"slices"
 	"strings"
+
+	"github.com/corebox-os/corebox/pkg/base/lists"
 )
 
 // IsLibrary goes by Debian's convention for names.
@@ -47,9 +49,5 @@ func (a *Archive) withABI(names []string) ([]string, error) {
 		return nil, err
 	}
 	abi := strings.TrimSuffix(strings.TrimPrefix(current[0].Name, "linux-image-"), "-"+a.arch.Go())
-	var known []string
-	for _, name := range names {
-		known = append(known, strings.Replace(name, abiMark, abi, 1))
-	}
-	return known, nil
+	return lists.Map(names, func(name string) string { return strings.Replace(name, abiMark, abi, 1) }), nil
 }

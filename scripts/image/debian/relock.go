@@ -8,6 +8,8 @@ import (
 	"os"
 	"slices"
 	"strings"
+
+	"github.com/corebox-os/corebox/pkg/base/lists"
 )
 
 // An Update is a pinned package of which the archive has another version.
@@ -32,10 +34,7 @@ func (u Update) String() string {
 
 // Updates compares a lock with the archive.
 func (a *Archive) Updates(lock []Package) ([]Update, error) {
-	var names []string
-	for _, p := range lock {
-		names = append(names, p.Asked())
-	}
+	names := lists.Map(lock, Package.Asked)
 	current, err := a.Current(names...)
 	if err != nil {
 		return nil, err

@@ -10,15 +10,12 @@ import (
 
 	"google.golang.org/protobuf/proto"
 
+	"github.com/corebox-os/corebox/pkg/base/lists"
 	"github.com/corebox-os/corebox/scripts/kv/load"
 )
 
 func (s store) endpoints() []string {
-	var all []string
-	for _, m := range s {
-		all = append(all, m.Endpoint())
-	}
-	return all
+	return lists.Map(s, (*cluster.Member).Endpoint)
 }
 
 // ready waits until the first member answers a linearizable read.

@@ -15,6 +15,7 @@ import (
 	clientv3 "go.etcd.io/etcd/client/v3"
 	"go.uber.org/zap"
 
+	"github.com/corebox-os/corebox/pkg/base/lists"
 	"github.com/corebox-os/corebox/pkg/testbed"
 	"github.com/corebox-os/corebox/scripts/kv/cluster"
 )
@@ -75,10 +76,7 @@ func (d *drill) start(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	var endpoints []string
-	for _, m := range d.members {
-		endpoints = append(endpoints, m.Endpoint())
-	}
+	endpoints := lists.Map(d.members, (*cluster.Member).Endpoint)
 	if d.client, err = clientv3.New(clientv3.Config{Endpoints: endpoints, Logger: zap.NewNop()}); err != nil {
 		return err
 	}

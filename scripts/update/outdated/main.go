@@ -16,6 +16,7 @@ import (
 	"strings"
 
 	"github.com/corebox-os/corebox/pkg/base/arch"
+	"github.com/corebox-os/corebox/pkg/base/lists"
 	"github.com/corebox-os/corebox/scripts/image/debian"
 )
 
@@ -57,11 +58,7 @@ func (c check) run() error {
 }
 
 func (c check) packages() error {
-	var problems []error
-	for _, a := range arch.All() {
-		problems = append(problems, c.packagesOf(a))
-	}
-	return errors.Join(problems...)
+	return errors.Join(lists.Map(arch.All(), c.packagesOf)...)
 }
 
 func (c check) packagesOf(a arch.Arch) error {

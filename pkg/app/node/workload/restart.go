@@ -397,10 +397,10 @@ func (n Node) Migrating(ctx context.Context) string {
 	return service
 }
 
-// Reboot withdraws the services that other nodes have too, calls drained, and reboots.
-func (n Node) Reboot(ctx context.Context, drained func() error) error {
+// Reboot withdraws the services that other nodes have too, calls drained, and reboots. A forced reboot goes on without the store.
+func (n Node) Reboot(ctx context.Context, isForced bool, drained func() error) error {
 	err := n.noded().DrainRedundant(ctx, drainer.Shutdown)
-	if err == nil {
+	if err == nil || isForced {
 		err = drained()
 	}
 	if err == nil {

@@ -10,6 +10,8 @@ import (
 	"golang.org/x/net/http2"
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
+
+	"github.com/corebox-os/corebox/pkg/base/tasks"
 )
 
 var errNotOneMessage = status.Error(codes.Internal, "the request is not one message")
@@ -44,7 +46,7 @@ func (c *call) take(data []byte, size int, ended bool) (run bool) {
 		c.news = make(chan struct{}, 1)
 	}
 	c.arrived = append(c.arrived, data...)
-	signal(c.news)
+	tasks.Wake(c.news)
 	return run
 }
 

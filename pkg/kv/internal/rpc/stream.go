@@ -23,13 +23,6 @@ func (c *call) serveStream() error {
 	return around(c.method.service, s, info, desc.Handler)
 }
 
-func signal(to chan struct{}) {
-	select {
-	case to <- struct{}{}:
-	default:
-	}
-}
-
 // RecvMsg waits for the next message. The error is io.EOF when the client has sent all.
 func (s stream) RecvMsg(to any) error {
 	defer s.release()

@@ -15,6 +15,8 @@ import (
 	"google.golang.org/grpc/metadata"
 	"google.golang.org/grpc/status"
 	"google.golang.org/protobuf/proto"
+
+	"github.com/corebox-os/corebox/pkg/base/tasks"
 )
 
 // writing is what the connection's mu protects for whoever writes.
@@ -94,7 +96,7 @@ func (c *conn) grow(more int) {
 // wake tells the calls that wait for room to look again.
 func (c *conn) wake() {
 	for _, waits := range c.waiting {
-		signal(waits.room)
+		tasks.Wake(waits.room)
 	}
 	c.waiting = c.waiting[:0]
 }

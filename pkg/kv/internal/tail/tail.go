@@ -7,6 +7,8 @@ import (
 	"slices"
 	"sync"
 	"time"
+
+	"github.com/corebox-os/corebox/pkg/base/tasks"
 )
 
 // An Entry is an entry of the Raft log, as it was applied.
@@ -51,10 +53,7 @@ func (t *Tail) Append(e Entry) {
 		t.dropOldest()
 	}
 	if mark := t.limit / 8; before < mark && t.bytes >= mark {
-		select {
-		case t.filling <- struct{}{}:
-		default:
-		}
+		tasks.Wake(t.filling)
 	}
 }
 

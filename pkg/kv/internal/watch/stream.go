@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"sync/atomic"
 
+	"github.com/corebox-os/corebox/pkg/base/tasks"
 	"github.com/corebox-os/corebox/pkg/kv/internal/mvcc"
 )
 
@@ -84,10 +85,7 @@ func (h *Hub) NewStream() *Stream {
 }
 
 func (s *Stream) wake() {
-	select {
-	case s.signal <- struct{}{}:
-	default:
-	}
+	tasks.Wake(s.signal)
 }
 
 // Ready returns a channel that yields when there may be something to Serve.
@@ -102,10 +100,7 @@ func (s *Stream) Watch(from, to []byte, rev int64, tag any) *Watcher {
 	defer h.mu.Unlock()
 	if h.ranges.empty() {
 		h.view = h.source.View()
-		select {
-		case h.first <- struct{}{}:
-		default:
-		}
+		tasks.Wake(h.first)
 	}
 	if rev == 0 {
 		rev = h.view.Rev + 1

@@ -80,7 +80,7 @@ func (s Server) reboot(ctx context.Context, order nodeapi.RebootOrder, out *resp
 		return err
 	}
 	out.deed.begin()
-	err := workload.Node{Root: s.Root}.Reboot(ctx, func() error { return announce("rebooting") })
+	err := workload.Node{Root: s.Root}.Reboot(ctx, order.Force, func() error { return announce("rebooting") })
 	if err != nil {
 		p.Return(ctx)
 		return err

@@ -5,6 +5,8 @@ import (
 	"regexp"
 	"slices"
 	"strings"
+
+	"github.com/corebox-os/corebox/pkg/base/lists"
 )
 
 // lines returns the lines of a unit or a rules file, with continuations joined and without comments.
@@ -64,11 +66,7 @@ func ofRules(data []byte) ([]Need, error) {
 func ofModuleList(data []byte) ([]Need, error) { return each(Module, lines(data)), nil }
 
 func each(kind Kind, names []string) []Need {
-	var found []Need
-	for _, name := range names {
-		found = append(found, Need{Kind: kind, Name: name})
-	}
-	return found
+	return lists.Map(names, func(name string) Need { return Need{Kind: kind, Name: name} })
 }
 
 // program returns the program of a command line, where a plain name is looked up in dir. It
