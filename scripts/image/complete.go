@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"github.com/corebox-os/corebox/pkg/base/kmod"
+	"github.com/corebox-os/corebox/pkg/base/lists"
 	"github.com/corebox-os/corebox/scripts/image/internal/needs"
 	"github.com/corebox-os/corebox/scripts/image/root"
 )
@@ -21,10 +22,7 @@ func (b *builder) checkComplete(s *base, t *root.Tree) error {
 	if err != nil {
 		return err
 	}
-	var lines []string
-	for _, need := range needs.Unexplained(missing, omissions) {
-		lines = append(lines, "  "+need.String()+"\n")
-	}
+	lines := lists.Map(needs.Unexplained(missing, omissions), func(need needs.Need) string { return "  " + need.String() + "\n" })
 	if len(lines) == 0 {
 		return nil
 	}

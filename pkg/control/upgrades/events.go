@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/corebox-os/corebox/pkg/base/lists"
 	"github.com/corebox-os/corebox/pkg/cluster/events"
 	"github.com/corebox-os/corebox/pkg/control/rollout"
 )
@@ -21,10 +22,7 @@ func (o Order) event(verb Verb, result events.Result, detail string) events.Even
 
 // event describes a request that has led to some orders.
 func (r Request) event(c Caller, next Orders) events.Event {
-	var options []string
-	for _, name := range slices.Sorted(maps.Keys(r.Options)) {
-		options = append(options, "--"+name+"="+r.Options[name])
-	}
+	options := lists.Map(slices.Sorted(maps.Keys(r.Options)), func(name string) string { return "--" + name + "=" + r.Options[name] })
 	if r.Terms.Retry {
 		options = append(options, "--retry")
 	}

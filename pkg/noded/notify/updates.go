@@ -9,7 +9,9 @@ import (
 	"time"
 
 	"github.com/corebox-os/corebox/pkg/app/client/catalog"
+	"github.com/corebox-os/corebox/pkg/app/client/plan"
 	"github.com/corebox-os/corebox/pkg/app/store/records"
+	"github.com/corebox-os/corebox/pkg/base/lists"
 	"github.com/corebox-os/corebox/pkg/control/rollout"
 	"github.com/corebox-os/corebox/pkg/control/upgrades"
 	"github.com/corebox-os/corebox/pkg/model/project"
@@ -46,10 +48,7 @@ func (u update) String() string {
 	if u.summary != "" {
 		return "UPDATED " + plain("the operating system: "+u.summary)
 	}
-	var changes []string
-	for _, c := range u.Changes {
-		changes = append(changes, c.Text())
-	}
+	changes := lists.Map(u.Changes, plan.ServiceChange.Text)
 	if len(changes) == 0 {
 		changes = []string{u.Note}
 	}

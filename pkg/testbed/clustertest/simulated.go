@@ -77,10 +77,7 @@ func (s *Simulated) join(n *Node, t token.Token, number int) (access local.Acces
 	if err != nil {
 		return access, err
 	}
-	var peers []string
-	for _, peer := range t.Peers {
-		peers = append(peers, fmt.Sprint(peer, ":", layout.JoinPort))
-	}
+	peers := lists.Map(t.Peers, func(peer string) string { return fmt.Sprint(peer, ":", layout.JoinPort) })
 	request := authority.Request{
 		Name: fmt.Sprint(namePrefix, number), Address: netip.AddrFrom4([4]byte{10, 128, byte(number >> 8), byte(number)}),
 		MachineID: strings.TrimSpace(randomID()), BootID: "simulated",

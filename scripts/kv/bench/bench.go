@@ -17,6 +17,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/corebox-os/corebox/pkg/base/lists"
 	"github.com/corebox-os/corebox/scripts/kv/cluster"
 )
 
@@ -149,10 +150,7 @@ func compare(m measurement, title string, stores []store) error {
 }
 
 func median(rounds [][]figure, i int) float64 {
-	var values []float64
-	for _, figures := range rounds {
-		values = append(values, figures[i].value)
-	}
+	values := lists.Map(rounds, func(figures []figure) float64 { return figures[i].value })
 	slices.Sort(values)
 	return values[len(values)/2]
 }

@@ -11,6 +11,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/corebox-os/corebox/pkg/base/lists"
+	"github.com/corebox-os/corebox/scripts/kv/cluster"
 	"github.com/corebox-os/corebox/scripts/kv/load"
 )
 

@@ -17,6 +17,7 @@ import (
 	clientv3 "go.etcd.io/etcd/client/v3"
 	"golang.org/x/sync/errgroup"
 
+	"github.com/corebox-os/corebox/pkg/base/lists"
 	"github.com/corebox-os/corebox/pkg/kv/snapshot"
 	"github.com/corebox-os/corebox/scripts/kv/cluster"
 )
@@ -232,10 +233,7 @@ func (d *drill) loseAll(context.Context) error {
 }
 
 func (d *drill) restore(ctx context.Context) error {
-	var initial []string
-	for _, m := range d.members {
-		initial = append(initial, m.Name+"="+m.PeerURL())
-	}
+	initial := lists.Map(d.members, func(m *cluster.Member) string { return m.Name + "=" + m.PeerURL() })
 	var restores errgroup.Group
 	for i, m := range d.members {
 		args := []string{d.program, "kvctl", "backup", "restore", d.url, "--identity", d.key, "--to-revision", fmt.Sprint(d.before), "--data-dir", m.DataDir(),

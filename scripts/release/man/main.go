@@ -11,6 +11,7 @@ import (
 	"path/filepath"
 	"strings"
 
+	"github.com/corebox-os/corebox/pkg/base/lists"
 	"github.com/corebox-os/corebox/scripts/checks"
 )
 
@@ -28,10 +29,7 @@ func write(binary, dir string, applets []string) error {
 	if err := os.MkdirAll(dir, 0o755); err != nil {
 		return err
 	}
-	var names []string
-	for _, applet := range applets {
-		names = append(names, strings.ReplaceAll(title(applet), " ", "-"))
-	}
+	names := lists.Map(applets, func(applet string) string { return strings.ReplaceAll(title(applet), " ", "-") })
 	for i, applet := range applets {
 		program, err := checks.ReadHelp(binary, applet)
 		if err != nil {

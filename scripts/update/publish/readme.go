@@ -3,6 +3,9 @@ package main
 import (
 	"fmt"
 	"strings"
+
+	"github.com/corebox-os/corebox/pkg/base/lists"
+	"github.com/corebox-os/corebox/pkg/update/manifest"
 )
 
 // readmeLines are Markdown. They tell users how to get from a download page to a node.
@@ -23,10 +26,7 @@ func (s *setup) readme(page string) string {
 	if page == "" {
 		return noDownloadPage
 	}
-	var platforms []string
-	for _, platform := range s.settings.Platforms {
-		platforms = append(platforms, string(platform))
-	}
+	platforms := lists.Map(s.settings.Platforms, func(p manifest.Platform) string { return string(p) })
 	lines := fmt.Sprintf(readmeLines, strings.TrimRight(page, "/"), strings.Join(platforms, ", "))
 	return "Put these lines into your README. They work once 'make publish' has run.\n\n" + lines
 }

@@ -14,6 +14,7 @@ import (
 	"github.com/erofs/go-erofs"
 
 	"github.com/corebox-os/corebox/pkg/base/arch"
+	"github.com/corebox-os/corebox/pkg/base/lists"
 	"github.com/corebox-os/corebox/pkg/update/manifest"
 	"github.com/corebox-os/corebox/pkg/update/release"
 )
@@ -238,11 +239,8 @@ func (r *refresh) addArguments() []string {
 	return append(args, newDir+"/slot")
 }
 
-func (o options) dropArguments() (args []string) {
-	for _, name := range o.allowDropping {
-		args = append(args, "--allow-dropping", name)
-	}
-	return args
+func (o options) dropArguments() []string {
+	return lists.FlatMap(o.allowDropping, func(name string) []string { return []string{"--allow-dropping", name} })
 }
 
 func (o options) platform() (manifest.Platform, error) {

@@ -17,6 +17,7 @@ import (
 	"golang.org/x/mod/semver"
 
 	"github.com/corebox-os/corebox/pkg/base/atomicfile"
+	"github.com/corebox-os/corebox/pkg/base/lists"
 )
 
 // goUpdates are the Go code that a build has beyond its commit.
@@ -40,11 +41,8 @@ func isModuleUpdate(text string) bool {
 }
 
 // list returns each module as PATH@VERSION.
-func (u goUpdates) list() (list []string) {
-	for _, path := range slices.Sorted(maps.Keys(u.modules)) {
-		list = append(list, path+"@"+u.modules[path])
-	}
-	return list
+func (u goUpdates) list() []string {
+	return lists.Map(slices.Sorted(maps.Keys(u.modules)), func(path string) string { return path + "@" + u.modules[path] })
 }
 
 func (u goUpdates) String() string {

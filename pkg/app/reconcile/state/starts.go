@@ -1,6 +1,11 @@
 package state
 
-import "time"
+import (
+	"slices"
+	"time"
+
+	"github.com/corebox-os/corebox/pkg/app/reconcile/spec"
+)
 
 // A Preparation is work that a service may do on its data before it serves, and that it does not take up again once it
 // was interrupted. The official database images skip their init scripts as soon as the data directory is not empty.
@@ -34,10 +39,5 @@ type Crash struct {
 
 // HasWritten reports whether a service has written to any of the places that it last had.
 func (f *Facts) HasWritten(service string) bool {
-	for _, p := range f.Record.Data[service].Places {
-		if !p.ReadOnly && f.Written[p.Location] {
-			return true
-		}
-	}
-	return false
+	return slices.ContainsFunc(f.Record.Data[service].Places, func(p spec.MountedPlace) bool { return !p.ReadOnly && f.Written[p.Location] })
 }
