@@ -9,6 +9,8 @@ import (
 	"regexp"
 	"slices"
 	"strings"
+
+	"github.com/corebox-os/corebox/pkg/base/lists"
 )
 
 // A Command is an applet or one of its subcommands, as its --help describes it.
@@ -25,12 +27,7 @@ func (c Command) String() string { return strings.Join(c.Path, " ") }
 
 // Find returns the subcommand with a name or an alias.
 func (c Command) Find(name string) (Command, bool) {
-	for _, sub := range c.Commands {
-		if slices.Contains(sub.Aliases, name) {
-			return sub, true
-		}
-	}
-	return Command{}, false
+	return lists.Find(c.Commands, func(sub Command) bool { return slices.Contains(sub.Aliases, name) })
 }
 
 // All returns c and every command below it, parents first.

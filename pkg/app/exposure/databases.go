@@ -78,12 +78,9 @@ func serverOf(s project.Service) (server, bool) {
 	image := s.ImageName()
 	withOwner := path.Base(path.Dir(s.Repository())) + "/" + image
 	program := programOf(slices.Concat(s.Entrypoint(), s.Command()))
-	for _, known := range servers() {
-		if hasWord(known.images, image) || hasWord(known.images, withOwner) || hasWord(known.programs, program) {
-			return known, true
-		}
-	}
-	return server{}, false
+	return lists.Find(servers(), func(known server) bool {
+		return hasWord(known.images, image) || hasWord(known.images, withOwner) || hasWord(known.programs, program)
+	})
 }
 
 // programOf returns the program that a command line ends up running. Of a shell's script that is the last command.

@@ -12,10 +12,7 @@ import (
 	"github.com/corebox-os/corebox/pkg/cluster/mirror"
 	"github.com/corebox-os/corebox/pkg/cluster/registry"
 	"github.com/corebox-os/corebox/pkg/control/pools"
-	"github.com/corebox-os/corebox/pkg/model/layout"
 )
-
-const trust keyspace.Key[registry.Trust] = layout.Trust
 
 // A View is what others have written to the store.
 type View struct {
@@ -31,7 +28,7 @@ type Source struct {
 
 // Copy returns one that is not loaded yet.
 func (s *Source) Copy() *keyspace.Copy {
-	return keyspace.NewCopy(append(s.Bindings(), trust.Into(&s.trust))...)
+	return keyspace.NewCopy(append(s.Bindings(), registry.TrustKey.Into(&s.trust))...)
 }
 
 // View is valid until the copy changes.

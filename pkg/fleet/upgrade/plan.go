@@ -120,12 +120,8 @@ func (p plan) hasWork() bool {
 }
 
 func (p plan) isUpToDate() bool {
-	for _, standing := range p.standings {
-		if standing != upgrades.Current && standing != upgrades.Exempt {
-			return false
-		}
-	}
-	return true
+	isBehind := func(s upgrades.Standing) bool { return s != upgrades.Current && s != upgrades.Exempt }
+	return !slices.ContainsFunc(slices.Collect(maps.Values(p.standings)), isBehind)
 }
 
 // refusalOf returns the error for some of all nodes.

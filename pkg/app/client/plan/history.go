@@ -5,6 +5,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/corebox-os/corebox/pkg/base/lists"
 	"github.com/corebox-os/corebox/pkg/base/series"
 )
 
@@ -35,11 +36,8 @@ func ChangesBetween(before, after State) (all []ServiceChange) {
 }
 
 // ImagesOf is ChangesBetween for a state whose predecessor is not known.
-func ImagesOf(s State) (all []ServiceChange) {
-	for _, service := range s.Services {
-		all = append(all, ServiceChange{Service: service.Name, Image: DescribeImage(service.Service)})
-	}
-	return all
+func ImagesOf(s State) []ServiceChange {
+	return lists.Map(s.Services, func(s Service) ServiceChange { return ServiceChange{Service: s.Name, Image: DescribeImage(s.Service)} })
 }
 
 // Text is a short form for people, such as "web: shop:1.2 -> shop:1.3, environment.MODE".
