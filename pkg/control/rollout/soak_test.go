@@ -7,6 +7,8 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/corebox-os/corebox/pkg/control/stage"
+	"github.com/corebox-os/corebox/pkg/model/permit"
+	"github.com/corebox-os/corebox/pkg/model/project"
 )
 
 func TestTheStatusHasTheTimeThatIsLeftOfASoak(t *testing.T) {
@@ -45,4 +47,27 @@ func TestTheSoakOfAConfigEndsOnFreshChecks(t *testing.T) {
 	require.False(t, ends)
 	step, _ = next(stage.Checked, 0)
 	require.Equal(t, []string{"b"}, step.Rollout.Batch.Nodes)
+}
+
+func TestANodeWithAProblemIsTheLastChoiceAsACanary(t *testing.T) {
+	p := pace{Canary: project.Amount{Number: 2}, size: 3}
+	due := []target{{name: "a", isDue: true, hasProblem: true}, {name: "b", isDue: true, hasProblem: true}, {name: "c", isDue: true}}
+	require.Equal(t, []string{"c", "a"}, p.chooseBatch(due).Nodes)
+}
+
+func TestATurnThatWaitsForItsPermitIsInTheStatus(t *testing.T) {
+	f := newFleet(t, 1)
+	for _, command := range []string{"set v1", "ok a", "set v2", "ok a"} {
+		f.do(command)
+	}
+	f.Nodes[0].Progress.Held["v"] = project.AssignmentRef{Document: "older"}
+	reboot := permit.Facts{}.With(permit.Request{Purpose: permit.Reboot}.Disruption("a"))
+	for _, age := range []time.Duration{0, permit.LongWait} {
+		known := stage.Known{Permit: func() permit.Facts { return reboot }, RolloutAges: map[string]time.Duration{"v": age}}
+		step, _, due := f.NextKnowing(known)
+		require.True(t, due)
+		require.Equal(t, Wait{Node: "a", Reason: "for the reboot of a", IsLong: age > 0}, step.Rollout.Wait)
+		f.Rollouts["v"] = step.Rollout
+	}
+	require.Contains(t, f.Status("v").Summary(), "a waits for the reboot of a")
 }

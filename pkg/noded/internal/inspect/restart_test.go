@@ -28,16 +28,17 @@ func (patientRecorder) SetWriteDeadline(time.Time) error { return nil }
 func TestARebootAsksTwice(t *testing.T) {
 	const granted, passes, lasts = "null", `{"reason":"for the reboot of b","passes":true}`, `{"reason":"because of the quorum"}`
 	for name, c := range map[string]struct {
-		responses    []string
-		force, waits bool
-		calls, err   string
+		responses                 []string
+		force, waits, lacksQuorum bool
+		calls, err                string
 	}{
-		"granted":         {responses: []string{granted, granted}, calls: "ask redundant ask "},
-		"forced":          {force: true, calls: "redundant "},
-		"waits":           {responses: []string{passes}, calls: "ask ", waits: true, err: "it waits for the reboot of b"},
-		"refused":         {responses: []string{lasts}, calls: "ask ", err: "because of the quorum; --force"},
-		"silence":         {responses: []string{""}, calls: "ask ", err: "--force"},
-		"after the drain": {responses: []string{granted, passes}, calls: "ask redundant ask return ", waits: true, err: "it waits"},
+		"granted":                 {responses: []string{granted, granted}, calls: "ask redundant ask "},
+		"forced":                  {force: true, calls: "redundant "},
+		"forced without a quorum": {force: true, lacksQuorum: true, calls: "redundant "},
+		"waits":                   {responses: []string{passes}, calls: "ask ", waits: true, err: "it waits for the reboot of b"},
+		"refused":                 {responses: []string{lasts}, calls: "ask ", err: "because of the quorum; --force"},
+		"silence":                 {responses: []string{""}, calls: "ask ", err: "--force"},
+		"after the drain":         {responses: []string{granted, passes}, calls: "ask redundant ask return ", waits: true, err: "it waits"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			dir, err := os.MkdirTemp("", "node") // short enough for a socket
@@ -57,6 +58,9 @@ func TestARebootAsksTwice(t *testing.T) {
 				response := "{}"
 				if r.URL.Path == drainer.AskPath {
 					response, c.responses = c.responses[0], c.responses[1:]
+				}
+				if c.lacksQuorum {
+					w.WriteHeader(http.StatusServiceUnavailable)
 				}
 				_, _ = io.WriteString(w, response) // the client would fail
 			})}
