@@ -20,7 +20,7 @@ import (
 	"github.com/corebox-os/corebox/pkg/disk/esp"
 	"github.com/corebox-os/corebox/pkg/disk/layout"
 	"github.com/corebox-os/corebox/pkg/update/bootdisk/disktest"
-	"github.com/corebox-os/corebox/scripts/vm"
+	"github.com/corebox-os/corebox/pkg/vm/qemu"
 )
 
 // TestPowerCutsInDepth has more reorderings, both sector sizes and bootloaders, and fsck.fat for every state.
@@ -79,7 +79,7 @@ func (n *node) bootAndCompare() disktest.Started {
 // bootQEMU returns the version that started, and what was written to the start of the disk:
 // the primary GPT and the used part of the ESP.
 func (n *node) bootQEMU() (version string, writes []write) {
-	code, template, err := vm.Firmware()
+	code, template, err := qemu.Firmware()
 	require.NoError(n.t, err)
 	data, err := os.ReadFile(template)
 	require.NoError(n.t, err)
