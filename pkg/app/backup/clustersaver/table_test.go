@@ -53,9 +53,11 @@ func TestTheExportReadsTheRowsThatAreSaved(t *testing.T) {
 	f.Store.KV = rowsRead{f.Store.KV, read}
 	e := export{store: f.Store, revision: v.Loaded, blobs: blobstore.Store{Root: f.Root}}
 	require.NoError(t, e.run(t.Context()))
-	delete(read, "")                  // the owner's own entries
-	delete(read, layout.FollowLeader) // which is read with the state, and dropped
-	delete(read, layout.FormatKey)    // which is only checked
+	require.True(t, read[layout.Follow])
+	delete(read, "") // the owner's own entries
+	read[layout.FollowSettings], read[layout.FollowState] = true, true
+	delete(read, layout.Follow)    // which is read for those two
+	delete(read, layout.FormatKey) // which is only checked
 
 	var saved []string
 	for _, row := range layout.Table() {
