@@ -9,7 +9,6 @@ import (
 
 	"github.com/corebox-os/corebox/applets/internal/ctl"
 	"github.com/corebox-os/corebox/applets/internal/linuxonly"
-	"github.com/corebox-os/corebox/pkg/app/node/follower"
 	"github.com/corebox-os/corebox/pkg/base/cli"
 	"github.com/corebox-os/corebox/pkg/base/cli/verb"
 )
@@ -31,7 +30,7 @@ func Run(c *cli.Call, applets cli.Table) error {
 		"status", "health", "reset", "template", "fsck", "grow", "kernel-arguments", "firewall", "rescue", "state", "scrub", "mirror", "report",
 		"init", "join", "leave", "cluster", "recover", "secret wait", "services register", "services deregister", "services --local",
 		"config show", "config diff", "config apply", "config confirm", "config revert",
-		"drain-for-shutdown", "prepare-dns", "guard-lock", follower.HelperVerb)
+		"drain-for-shutdown", "prepare-dns", "guard-lock")
 	linuxonly.Refuse(app, "it needs the whole corebox, on a node or another Linux host", "netboot")
 	linuxonly.Refuse(app, "it needs a clone on a Linux workstation", "upgrade-timer")
 	withContexts(c, app)
@@ -47,7 +46,6 @@ func (clusterVerbs) init(*ucli.Context) error                   { return errNoNo
 func (clusterVerbs) join(*ucli.Context) error                   { return errNoNode }
 func (clusterVerbs) leave(*ucli.Context) error                  { return errNoNode }
 func (clusterVerbs) recover(*ucli.Context) error                { return errNoNode }
-func (groupVerbs) trial(*ucli.Context) error                    { return errNoNode }
 func guardLock(*cli.Call, *ucli.Context) error                  { return errNoNode }
 func prepareDNS(*ucli.Context) error                            { return errNoNode }
 func kubernetesUnitCommands() []*ucli.Command                   { return nil }

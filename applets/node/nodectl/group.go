@@ -12,7 +12,6 @@ import (
 	"github.com/corebox-os/corebox/applets/internal/ctl"
 	"github.com/corebox-os/corebox/pkg/app/client/apps"
 	"github.com/corebox-os/corebox/pkg/app/client/plan"
-	"github.com/corebox-os/corebox/pkg/app/node/follower"
 	"github.com/corebox-os/corebox/pkg/base/cli"
 	"github.com/corebox-os/corebox/pkg/cluster/registry"
 )
@@ -74,7 +73,7 @@ func groupCommands(call *cli.Call, applets cli.Table) []*ucli.Command {
 				g.restore, appverb.ChangeFlags(slices.Concat(appverb.RestoreOptions(), files)...)),
 			verb("run-job", "NAME SERVICE", "Run a Compose service that has a schedule now", "sudo nodectl group run-job shop report", g.Action(plan.RunJob), appverb.ChangeFlags()),
 		},
-	}, g.applyCommand(), g.followCommand(), dashboardCommand(call), {Name: follower.HelperVerb, Hidden: true, Action: g.trial}}
+	}, g.applyCommand(), g.followCommand(), dashboardCommand(call)}
 }
 
 func (g groupVerbs) withClient(action func(*ucli.Context, *apps.Client, string) error) ucli.ActionFunc {

@@ -12,6 +12,7 @@ import (
 	ucli "github.com/urfave/cli/v2"
 
 	"github.com/corebox-os/corebox/applets/internal/ctl"
+	"github.com/corebox-os/corebox/pkg/app/node/follower"
 	"github.com/corebox-os/corebox/pkg/base/cli"
 	"github.com/corebox-os/corebox/pkg/base/cli/verb"
 	"github.com/corebox-os/corebox/pkg/node/resolv"
@@ -57,7 +58,7 @@ func newApp(c *cli.Call, applets cli.Table) *ucli.App {
 				ctl.SessionCommands(),
 			),
 			unitCommands(c),
-			[]*ucli.Command{queryCommand(c)},
+			[]*ucli.Command{queryCommand(c), {Name: follower.HelperVerb, Hidden: true, Action: newGroupVerbs(c, applets).trial}},
 		),
 	}
 	requireNode(app, "status", "health", "scrub", "report", "init", "join", "leave", "recover", "cluster", "bless", "fallback", "resolv", "dhcp-hostname")
