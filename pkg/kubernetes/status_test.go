@@ -42,8 +42,10 @@ func TestReportsFromBeforeAPowerCutAreNoEvidence(t *testing.T) {
 		node, err := json.Marshal(registry.Node{Name: "a", Labels: role, Granted: role, Replica: true})
 		require.NoError(t, err)
 		store.Put(layout.Nodes+"a", string(node), 0)
-		const lease = 1
-		store.Put(layout.Live+"a", `{"bootID": "boot"}`, lease)
+		granted, err := client.Grant(t.Context(), 3600)
+		require.NoError(t, err)
+		lease := granted.ID
+		store.Put(layout.Live+"a", `{"bootID": "boot"}`, int64(lease))
 
 		report := func(term uint64) {
 			require.NoError(t, record.Publish(t.Context(), client, "a", plan.Report{

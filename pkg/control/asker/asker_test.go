@@ -150,7 +150,7 @@ func TestALongWaitIsAProblem(t *testing.T) {
 	for name, end := range map[string]func(*node){
 		"granted": func(n *node) {
 			n.refusal = nil
-			n.Ask(context.Background(), permit.Update, false)
+			require.Nil(t, n.Ask(context.Background(), permit.Update, false))
 		},
 		"returned":  func(n *node) { n.Return(permit.Update) },
 		"abandoned": func(*node) { time.Sleep(waitLapse) },
