@@ -41,8 +41,12 @@ func (s Status) Err() error {
 // Status reads how the cluster is doing. If it is ready only by reports from before the store's last
 // election, Status waits until the nodes report again or their leases expire.
 func (o Operator) Status(ctx context.Context) (Status, error) {
+	var unconfirmed *Status // of the last reading
 	for {
 		c, err := record.Read(ctx, o.Store)
+		if err != nil && ctx.Err() != nil && unconfirmed != nil { // the wait may also end during a reading
+			return *unconfirmed, nil
+		}
 		if err != nil {
 			return Status{}, err
 		}
@@ -53,9 +57,10 @@ func (o Operator) Status(ctx context.Context) (Status, error) {
 		if !status.Ready || len(silent) == 0 {
 			return status, nil
 		}
+		status.Ready = false
+		status.Problems = []string{"no report since the store has elected its leader: " + strings.Join(silent, ", ")}
+		unconfirmed = &status
 		if !clock.Sleep(ctx, time.Second) {
-			status.Ready = false
-			status.Problems = []string{"no report since the store has elected its leader: " + strings.Join(silent, ", ")}
 			return status, nil
 		}
 	}
