@@ -89,6 +89,8 @@ type State struct {
 	Attempt Attempt `json:"attempt,omitzero"`
 	// Groups has the groups that the repository has had, and so may delete. Each has the digest that Applied gave it, or "".
 	Groups map[string]string `json:"groups,omitempty"`
+	// Results has what the newest commit that could be read wants of each group, and how far that has got.
+	Results map[string]Result `json:"results,omitempty"`
 
 	// Unreadable says why the last poll has failed. Polled is the Settings.Version of that poll.
 	Unreadable string `json:"unreadable,omitempty"`
