@@ -11,7 +11,6 @@ import (
 
 	"github.com/go-git/go-git/v5/plumbing"
 	"github.com/go-git/go-git/v5/plumbing/object"
-	"github.com/go-git/go-git/v5/storage/memory"
 
 	"github.com/corebox-os/corebox/pkg/git/remote"
 	"github.com/corebox-os/corebox/pkg/model/gitsource"
@@ -56,15 +55,23 @@ func checkOut(ctx context.Context, request remote.Request) (reply remote.Reply, 
 	if err != nil {
 		return reply, fmt.Errorf("cannot read the commit: %w", err)
 	}
-	subject, _, _ := strings.Cut(commit.Message, "\n")
-	reply.Commit = gitsource.Commit{ID: request.Head, Author: plain(commit.Author.Email, 64), Subject: plain(subject, 72)}
+	reply.Commit = describe(commit)
 	for _, parent := range commit.ParentHashes {
 		reply.Parents = append(reply.Parents, parent.String())
 	}
 	if err := verify(commit, request.Repository.Settings.Signers); err != nil {
 		return reply, invalid{error: err}
 	}
-	return reply, writeTree(objects, commit.TreeHash, request.Dir, request.Repository.Settings.Path)
+	if err := writeTree(objects, commit.TreeHash, request.Dir, request.Repository.Settings.Path); err != nil {
+		return reply, err
+	}
+	reply.Changes = changesSince(ctx, request, commit)
+	return reply, nil
+}
+
+func describe(commit *object.Commit) gitsource.Commit {
+	subject, _, _ := strings.Cut(commit.Message, "\n")
+	return gitsource.Commit{ID: commit.Hash.String(), Author: plain(commit.Author.Email, 64), Subject: plain(subject, 72)}
 }
 
 // relate says neither if the history between the commits exceeds the limits.
@@ -72,36 +79,18 @@ func relate(ctx context.Context, request remote.Request) (remote.Reply, error) {
 	if !plumbing.IsHash(request.Earlier) { // a deployer can record any text, and the server would refuse it for good
 		return remote.Reply{}, nil
 	}
-	pack, err := request.Repository.History(ctx, request.Head, request.Earlier)
-	var objects *memory.Storage
-	if err == nil {
-		objects, err = unpack(pack)
-	}
+	h, err := fetchHistory(ctx, request.Repository, request.Head, request.Earlier)
 	if isTooLarge(err) {
 		return remote.Reply{}, nil
 	}
 	if err != nil {
 		return remote.Reply{}, err
 	}
-	head, earlier := plumbing.NewHash(request.Head), plumbing.NewHash(request.Earlier)
-	if objects.HasEncodedObject(head) != nil { // the server thinks that whoever has the earlier commit has this one too
+	if len(h.commits) == 0 { // the server thinks that whoever has the earlier commit has this one too
 		return remote.Reply{IsDescendant: true}, nil
 	}
-	seen := map[plumbing.Hash]bool{}
-	for queue := []plumbing.Hash{head}; len(queue) > 0; queue = queue[1:] {
-		id := queue[0]
-		if id == earlier {
-			return remote.Reply{IsAncestor: true}, nil
-		}
-		if seen[id] {
-			continue
-		}
-		seen[id] = true
-		if commit, err := object.GetCommit(objects, id); err == nil { // the pack ends where the histories meet
-			queue = append(queue, commit.ParentHashes...)
-		}
-	}
-	return remote.Reply{}, nil
+	earlier := plumbing.NewHash(request.Earlier)
+	return remote.Reply{IsAncestor: h.children[earlier] > 0}, nil
 }
 
 // plain returns a text of the repository as one short line that cannot steer a terminal.

@@ -9,7 +9,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"slices"
 	"strings"
 	"time"
 	"unicode"
@@ -91,54 +90,6 @@ func (r Repository) checkHead(id string) error {
 		return errOtherIDs
 	}
 	return nil
-}
-
-// Snapshot returns a pack with the branch's newest commit and its files, without its history.
-func (r Repository) Snapshot(ctx context.Context, head string) ([]byte, error) {
-	return r.fetch(ctx, head, "")
-}
-
-// History returns a pack with the commits that lead to the branch's newest one, except those that lead to an earlier one too.
-func (r Repository) History(ctx context.Context, head, earlier string) ([]byte, error) {
-	return r.fetch(ctx, head, earlier)
-}
-
-func (r Repository) fetch(ctx context.Context, head, earlier string) (pack []byte, err error) {
-	ctx, cancel := context.WithTimeout(ctx, fetchTimeout)
-	defer cancel()
-	err = r.converse(ctx, "", func(s session, o offer) error {
-		if o.head != head {
-			return errors.New("the branch has moved meanwhile")
-		}
-		if !slices.Contains(o.capabilities, "side-band-64k") || !slices.Contains(o.capabilities, "shallow") {
-			return errors.New("the server lacks the capabilities side-band-64k and shallow")
-		}
-		response, err := s.ask(o.request(earlier))
-		if err != nil {
-			return err
-		}
-		if earlier == "" { // the list of shallow commits comes first, and ends with a flush
-			if _, err := readPack(response); err != nil {
-				return err
-			}
-		}
-		pack, err = readPack(response)
-		return err
-	})
-	return pack, err
-}
-
-func (o offer) request(earlier string) string {
-	isLacking := func(name string) bool { return !slices.Contains(o.capabilities, name) }
-	used := slices.DeleteFunc([]string{"side-band-64k", "ofs-delta", "no-progress", "shallow", "filter"}, isLacking)
-	request := packet("want " + o.head + " " + strings.Join(used, " "))
-	if earlier == "" {
-		return request + packet("deepen 1") + flush + packet("done")
-	}
-	if !isLacking("filter") {
-		request += packet("filter blob:none")
-	}
-	return request + flush + packet("have "+earlier) + packet("done")
 }
 
 // converse takes the value of GIT_PROTOCOL.
