@@ -127,3 +127,13 @@ func TestManyCommitsDoNotPushOutWhatAPersonHasDone(t *testing.T) {
 	}
 	require.Equal(t, ofCommits[:50], surplus(all, 50))
 }
+
+func TestAFilterFindsEachAuthorOfACommit(t *testing.T) {
+	e := Event{Author: "commit 1234567 (bob@example.com, eve@example.com)"}
+	for _, author := range []string{e.Author, "bob@example.com", "eve@example.com", "eve", "1234567", "commit 1234567"} {
+		require.True(t, Filter{Author: author}.Matches(e), author)
+	}
+	for _, author := range []string{"ob@example.com", "example.com", "commit 123"} {
+		require.False(t, Filter{Author: author}.Matches(e), author)
+	}
+}

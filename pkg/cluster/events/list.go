@@ -52,7 +52,7 @@ func Latest(ctx context.Context, store clientv3.KV, count int, options ...client
 
 // A Filter selects the events that match each of its fields that is set.
 type Filter struct {
-	Author string // also matches LOGIN in LOGIN@NODE, and a role
+	Author string // also matches LOGIN in LOGIN@NODE, a role, and each part of "commit ID (ADDRESS, ADDRESS)"
 	Verb   string // also matches one word of a verb
 	Target string // KIND/NAME, KIND or NAME; NAME also matches the node that has reported the event
 	Result Result
@@ -62,14 +62,28 @@ type Filter struct {
 // Matches reports whether the filter selects an event.
 func (f Filter) Matches(e Event) bool {
 	isOneOf := func(wanted string, values ...string) bool { return wanted == "" || slices.Contains(values, wanted) }
-	login, _, _ := strings.Cut(e.Author, "@")
 	parts := strings.Split(e.Target, "/")
 	parent := strings.Join(parts[:min(2, len(parts))], "/") // group/shop, for its service group/shop/web
-	hasAuthor := isOneOf(f.Author, e.Author, login, string(e.Role))
+	hasAuthor := isOneOf(f.Author, append(namesOf(e.Author), e.Author, string(e.Role))...)
 	hasVerb := isOneOf(f.Verb, append(strings.Fields(e.Verb), e.Verb)...)
 	hasTarget := isOneOf(f.Target, append(parts, e.Target, parent, strings.Join(parts[1:], "/"), e.Node, "node/"+e.Node)...)
 	hasResult := isOneOf(string(f.Result), string(e.Result))
 	return hasAuthor && hasVerb && hasTarget && hasResult && !e.Time.Before(f.Since)
+}
+
+// namesOf returns the shorter names that select an author.
+func namesOf(author string) (names []string) {
+	people := []string{author}
+	if rest, isCommit := strings.CutPrefix(author, "commit "); isCommit {
+		id, addresses, _ := strings.Cut(rest, " (")
+		names = []string{"commit", id, "commit " + id}
+		people = strings.Split(strings.TrimSuffix(addresses, ")"), ", ")
+	}
+	for _, person := range people {
+		login, _, _ := strings.Cut(person, "@")
+		names = append(names, person, login)
+	}
+	return names
 }
 
 // Restore stores the events of a saved cluster, in their order and before all others. It may be repeated.
