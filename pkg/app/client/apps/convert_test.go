@@ -23,7 +23,7 @@ func TestTheUpgradeOfADatabaseKeepsAllRowsAndCanBeUndone(t *testing.T) {
 	c.changesNothing(func() {
 		c.fail(unasked, "stops shop to upgrade the database of db; if that is what you want, add --yes")
 		c.fail(misnamed, `no service "web" that has data`)
-		c.says(shown, "risk: service web is down for a while")
+		c.says(shown, "web are down for a while")
 	})
 
 	c.onRequest = func(_ context.Context, verb transfer.Verb) {

@@ -30,9 +30,7 @@ func (c *Client) ProposeLabels(ctx context.Context, i plan.Intent, relabelled []
 		if nodes := r.Leaving(); len(nodes) > 0 {
 			c.Say(fmt.Sprintf("%s: leaves %s", p.Application, plan.SomeNodes(nodes)))
 		}
-		for _, risk := range p.Risks {
-			c.Say(fmt.Sprintf("risk: %s: %s", p.Application, risk.Text(c.Words, p.Application)))
-		}
+		c.showFindings(p.Application+": ", p)
 		consent = cmp.Or(consent, p.Consent(i))
 	}
 	for _, n := range relabelled {

@@ -104,7 +104,8 @@ func (o *operator) checkQuestions(r result) {
 		seen := r.outcomes[at]
 		shown := slices.DeleteFunc(slices.Clone(seen.output), func(line string) bool { return !strings.HasPrefix(line, "risk: ") })
 		isAroundPair := cmd.Verb == plan.Rotate && len(r.commands) > 1 // its risks have been read a moment earlier
-		o.require(r, seen.isRefused || len(shown) == len(seen.risks) || isAroundPair, "not all risks were shown")
+		risks := plan.Plan{Risks: seen.risks}.OfClass(plan.ClassRisk)
+		o.require(r, seen.isRefused || len(shown) == len(risks) || isAroundPair, "not all risks were shown")
 		o.require(r, !seen.wasAsked || cmd.answer == "yes" || seen.isRefused, "the answer was no")
 		if cmd.isNodectl || cmd.Yes || cmd.DryRun || seen.isRefused {
 			continue

@@ -161,9 +161,7 @@ func (p *Procedure) propose(ctx context.Context, i plan.Intent) (*Change, error)
 	if change.Refusal != nil {
 		return nil, change.Refusal
 	}
-	for _, risk := range change.Risks {
-		c.Say("risk: " + risk.Text(c.Words, change.Application))
-	}
+	c.showFindings("", change.Plan)
 	change.isConsented = true
 	return change, nil
 }

@@ -83,7 +83,7 @@ func (p *Procedure) previewMove(ctx context.Context, m succession.Move) {
 		c.Say(fmt.Sprintf("note: before the next deploy of %s, make sure that the constraints in its Compose file match %s", m.Application, p.request.New))
 	}
 	if len(m.Services) > 0 && p.Plan.Has(succession.CopyLabels) { // the labels begin a rollout, during which a move has no plan
-		c.Say(fmt.Sprintf("risk: %s: the services that move are down for a while", m.Application))
+		c.Say(fmt.Sprintf("note: %s: the services that move are down for a while", m.Application))
 		return
 	}
 	change, err := p.planVerb(ctx, i)
@@ -91,11 +91,8 @@ func (p *Procedure) previewMove(ctx context.Context, m succession.Move) {
 		c.Warn(fmt.Sprintf("%s may fail to move, and then %s stays: %v", m.Application, p.request.Old, err))
 		return
 	}
-	for _, risk := range change.Risks {
-		if risk.Kind != plan.ServiceTaken { // its clients come along
-			c.Say(fmt.Sprintf("risk: %s: %s", m.Application, risk.Text(c.Words, m.Application)))
-		}
-	}
+	change.Risks = slices.DeleteFunc(change.Risks, func(r plan.Risk) bool { return r.Kind == plan.ServiceTaken }) // its clients come along
+	c.showFindings(m.Application+": ", change.Plan)
 }
 
 // moveTogether moves applications that need each other, or one. If one fails, all go back, and start again on the old node.

@@ -106,11 +106,15 @@ func (c *Client) showSteps(change *Change) {
 			c.Say(change.Application + ": " + text)
 		}
 	}
-	prefix := "risk: "
+	subject := ""
 	if change.facts.Intent.Verb == plan.Apply { // which shows several applications
-		prefix += change.Application + ": "
+		subject = change.Application + ": "
 	}
-	for _, risk := range change.Risks {
-		c.Say(prefix + risk.Text(c.Words, change.Application))
-	}
+	c.showFindings(subject, change.Plan)
+}
+
+// showFindings prints the risks last, next to the question.
+func (c *Client) showFindings(subject string, p plan.Plan) {
+	c.sayEach("note: "+subject, p.NoteTexts(c.Words))
+	c.sayEach("risk: "+subject, p.RiskTexts(c.Words))
 }

@@ -33,11 +33,11 @@ func (c Consent) Obtain(ask func() bool) error {
 	return nil
 }
 
-// A habit says how a command treats its plan. Every command prints all risks. A script needs --yes only for some.
+// A habit says how a command treats its plan. Every command prints all findings, and needs consent for those of ClassRisk.
 type habit struct {
-	// needs are the risks that stop a script without --yes. On a terminal they are asked about.
-	needs []Kind
-	// asks says that a terminal is asked about any other risk too, and asksAlways even without one.
+	// grants are the risks that the verb itself asks for, so that typing it is the consent.
+	grants []Kind
+	// asks says that a terminal is asked about any finding, and asksAlways even without one.
 	asks, asksAlways bool
 	// isThorough says that the command fails if a service that it names, or one of their domains, does not work afterwards.
 	isThorough bool
@@ -48,45 +48,52 @@ type habit struct {
 func habitOf(i Intent) habit {
 	h := habitOfVerb(i.Verb)
 	if i.Words.OfNodectl && i.Verb != RemoveNode {
-		return habit{needs: h.needs}
+		return habit{grants: h.grants}
 	}
 	return h
 }
 
+// habitOfVerb grants Irreversible to the verbs that start only the migrations which a deploy had consent for, and
+// DataMissing to the verbs that only find the data missing.
 func habitOfVerb(verb Verb) habit {
 	switch verb {
 	case Deploy, Apply, Rollback, Rename, Relabel:
-		needs := []Kind{
-			ApplicationRemoved, DataReplaced, DataConverted, OldStops, OldPauses, WritesMisled, ServiceRemoved, DomainGoes, PasswordGoes,
-			WayOutCloses, WayOutOpens, FilesClosed, OldPasswordLapses, OldFilterLapses, ServiceStopped, GroupEmptied,
-			SecretsIgnored, VariableEmptied, Irreversible,
-		}
-		return habit{needs: append(needs, exposureKinds()...), asksAlways: true, isThorough: true}
+		return habit{asksAlways: true, isThorough: true}
 	case RemoveNode:
-		return habit{asks: true}
-	case Restore, Undo:
-		return habit{needs: append(exposureKinds(), DataReplaced, WritesMisled, PasswordGoes), asksAlways: true}
+		return habit{grants: []Kind{DataStranded, ServiceStopped, ServiceTaken, DomainGoes, SiteInterrupted, BackupsEnd, DataMissing}, asks: true}
+	case Restore, Undo: // a copy is confined, and the data of a lost node stays there
+		return habit{grants: []Kind{DataCopied, WayOutCloses, DataGivenUp, DataMissing, Irreversible}, asksAlways: true}
 	case Remove:
-		return habit{needs: []Kind{ApplicationRemoved}, asksAlways: true}
+		return habit{asksAlways: true}
 	case Move:
-		return habit{needs: []Kind{WritesMisled}, asks: true}
+		return habit{grants: []Kind{SiteInterrupted, Irreversible}, asks: true}
+	case Resettle:
+		return habit{grants: []Kind{DataGivenUp, DataMissing, Irreversible}}
 	case Stop, Scale:
-		return habit{needs: []Kind{WritesMisled, DomainGoes}}
+		return habit{grants: []Kind{ServiceStopped, ServiceTaken, SiteInterrupted, DataMissing, Irreversible}}
 	case Start:
-		return habit{needs: []Kind{WritesMisled}, isThorough: true}
-	case SetProxy:
-		return habit{needs: []Kind{DomainGoes, SiteInterrupted}}
-	case AutoUpdate: // nobody is there to ask
-		return habit{needs: []Kind{Irreversible}}
+		return habit{grants: []Kind{Irreversible}, isThorough: true}
+	case Restart, Rotate, BackUp, RunJob:
+		return habit{grants: []Kind{SiteInterrupted, DataMissing}}
 	}
 	return habit{}
 }
 
-// Needing returns all risks for which a command needs consent.
-func (p Plan) Needing(i Intent) []Risk {
-	needs := habitOf(i).needs
-	return slices.DeleteFunc(slices.Clone(p.Risks), func(r Risk) bool { return !slices.Contains(needs, r.Kind) })
+// isGranted reports whether the verb or an option of a command asks for just what a risk says.
+func (i Intent) isGranted(r Risk) bool {
+	switch r.Kind {
+	case DataSplit, DataShared, DataDowngrade, FilesReplaced: // only their options bring these about
+		return true
+	case DataGivenUp, DataMissing:
+		if i.Overrides.Of(r.Service).EmptyVolumes {
+			return true
+		}
+	}
+	return slices.Contains(habitOf(i).grants, r.Kind)
 }
+
+// Needing returns all risks for which a command needs consent.
+func (p Plan) Needing(i Intent) []Risk { return slices.DeleteFunc(p.OfClass(ClassRisk), i.isGranted) }
 
 // Unconsented returns the risks of the first kind for which an intent lacks consent. A script is refused if there are any.
 func (p Plan) Unconsented(i Intent) (risks []Risk) {

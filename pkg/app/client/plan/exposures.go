@@ -14,11 +14,6 @@ import (
 
 // This file finds what a deploy keeps closed, what it closes that an earlier release has left open, and what opens again.
 
-// exposureKinds are the risks that cut off something that runs, or bring an exposure back. Every command needs consent for them.
-func exposureKinds() []Kind {
-	return []Kind{PortTakenBack, PortExposedAgain, MetadataCloses, MetadataOpensAgain, SitePortCloses, SitePortOpensAgain}
-}
-
 func risksOfExposures(f Facts) (all []Risk) {
 	if f.Wanted.Name == project.ProxyGroup {
 		return nil

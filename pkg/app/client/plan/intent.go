@@ -1,10 +1,11 @@
 // Package plan says what an intent would do to an application: its steps, its risks, and what has to work afterwards.
-// It also decides on refusals (refusals*.go), on consent (consent.go), and on what follows a failure (recovery.go).
+// It also decides on refusals (refusals*.go), on the class of each finding (classes.go), on consent (consent.go), and on what
+// follows a failure (recovery.go).
 // It has no I/O and no clock. Package facts reads its input, and package run carries out its steps. It runs on the
 // workstation for packages apps and group, and on a replica for package autoupdate.
 //
 // Risks come from comparing the application as it is with the state that is wanted, whichever verb has asked for that.
-// Only consent.go knows the commands, and says which of them asks before which risk. See docs/adr/0167-one-way-for-every-verb.md.
+// Only consent.go knows the commands, and says which risks each of them asks for. See docs/adr/0167-one-way-for-every-verb.md.
 package plan
 
 import (

@@ -18,6 +18,7 @@ type Plan struct {
 	Steps    []Step
 	// Lines are the steps, warnings and refusals of the nodes.
 	Lines []Line
+	// Risks are the findings of all classes.
 	Risks []Risk
 	// Health is what has to work afterwards for the command to succeed.
 	Health judge.Health
@@ -92,6 +93,7 @@ func Make(f Facts, i Intent) Plan {
 	p.Clients = clients(f)
 	p.Excused = excused(f, i, p.Health)
 	p.Refusal = cmp.Or(refusalOfInterruption(f, i, first), refusalOfCopy(f), refusalOfOpenClient(f, i.Words), refusalOfNodes(f, i.Words), refusal)
+	p.Refusal = cmp.Or(p.Refusal, p.refusalOfFindings(i.Words))
 	return p
 }
 

@@ -320,30 +320,37 @@ func TestNewCodeDoesNotStartWithoutABackupOnWhatARemovalHasLeft(t *testing.T) {
 	require.Contains(t, kindsOf(again(migration("1"), Intent{})), BackupSkipped)
 }
 
+func TestWhatLosesDataOrLocksOutIsARiskAndRoutineIsNot(t *testing.T) {
+	needs := func(i Intent, kind Kind) bool {
+		return len(Plan{Risks: []Risk{{Kind: kind, Service: "db"}}}.Needing(i)) > 0
+	}
+	for _, verb := range []Verb{Deploy, Apply, Rollback, Rename, Relabel} {
+		for _, kind := range []Kind{PasswordIgnored, DataGivenUp, DataOlder, DataMissing, DataOfTwin, ServiceTaken, BackupsEnd, BackupsExpire, ServiceStopped, Irreversible} {
+			require.True(t, needs(Intent{Verb: verb}, kind), "%s, risk %d", verb, kind)
+		}
+		for _, kind := range []Kind{Downtime, MayMigrate, NoWayBack, DataUnsaved, VariableGoesBack, PortOpens, Superseded} {
+			require.False(t, needs(Intent{Verb: verb}, kind), "%s, note %d", verb, kind)
+		}
+	}
+	require.False(t, needs(Intent{Verb: Stop}, ServiceStopped))
+	require.True(t, needs(Intent{Verb: Stop}, DomainGoes))
+	require.True(t, needs(Intent{Verb: SetProxy}, SiteInterrupted))
+	require.False(t, needs(Intent{Verb: Deploy, Overrides: project.Consents{EmptyVolumes: []string{"db"}}}, DataMissing))
+	require.True(t, needs(Intent{Verb: Deploy, Overrides: project.Consents{EmptyVolumes: []string{"web"}}}, DataMissing))
+	for _, verb := range allVerbs() {
+		for _, kind := range []Kind{WritesMisled, DataReplaced, PasswordGoes, PasswordIgnored, PortExposedAgain, ApplicationRemoved} {
+			require.True(t, needs(Intent{Verb: verb}, kind), "%s, risk %d", verb, kind)
+		}
+	}
+}
+
 func TestEachCommandKeepsItsHabitOfAsking(t *testing.T) {
-	needs := map[Verb][]Kind{
-		Deploy:     {ApplicationRemoved, DataReplaced, DataConverted, OldStops, OldPauses, WritesMisled, ServiceRemoved, DomainGoes, PasswordGoes, WayOutCloses, WayOutOpens, FilesClosed, OldPasswordLapses, OldFilterLapses, ServiceStopped, GroupEmptied, SecretsIgnored, VariableEmptied, Irreversible},
-		Rollback:   {ApplicationRemoved, DataReplaced, DataConverted, OldStops, OldPauses, WritesMisled, ServiceRemoved, DomainGoes, PasswordGoes, WayOutCloses, WayOutOpens, FilesClosed, OldPasswordLapses, OldFilterLapses, ServiceStopped, GroupEmptied, SecretsIgnored, VariableEmptied, Irreversible},
-		Restore:    {DataReplaced, WritesMisled, PasswordGoes},
-		Undo:       {DataReplaced, WritesMisled, PasswordGoes},
-		Remove:     {ApplicationRemoved},
-		Move:       {WritesMisled},
-		Start:      {WritesMisled},
-		Stop:       {WritesMisled, DomainGoes},
-		Scale:      {WritesMisled, DomainGoes},
-		SetProxy:   {DomainGoes, SiteInterrupted},
-		AutoUpdate: {Irreversible},
-	}
-	exposures := []Kind{PortTakenBack, PortExposedAgain, MetadataCloses, MetadataOpensAgain, SitePortCloses, SitePortOpensAgain}
-	for _, verb := range []Verb{Deploy, Rollback, Restore, Undo} {
-		needs[verb] = append(needs[verb], exposures...)
-	}
-	needs[Apply], needs[Rename], needs[Relabel] = needs[Deploy], needs[Deploy], needs[Deploy]
 	alwaysAsk := []Verb{Deploy, Apply, Rename, Relabel, Rollback, Restore, Undo, Remove}
 	for _, verb := range allVerbs() {
 		require.Equal(t, slices.Contains(alwaysAsk, verb), Plan{}.Asks(Intent{Verb: verb}), verb)
 		for kind := range Downtime + 1 {
-			p, isNeeded := Plan{Risks: []Risk{{Kind: kind}}}, slices.Contains(needs[verb], kind)
+			p := Plan{Risks: []Risk{{Kind: kind}}}
+			isNeeded := kind.Class() == ClassRisk && !Intent{Verb: verb}.isGranted(p.Risks[0])
 			require.Equal(t, isNeeded, len(p.Unconsented(Intent{Verb: verb})) > 0, "%s, risk %d", verb, kind)
 			require.Equal(t, isNeeded || slices.Contains(alwaysAsk, verb) || verb == Move || verb == RemoveNode, p.Asks(Intent{Verb: verb}), "%s, risk %d", verb, kind)
 			require.Empty(t, p.Unconsented(Intent{Verb: verb, Yes: true}))

@@ -10,7 +10,7 @@ import (
 	"github.com/corebox-os/corebox/pkg/model/project"
 )
 
-// A Risk is something that a plan takes away, exposes or cannot take back.
+// A Risk is a finding of a plan: something that the plan takes away, exposes or cannot take back. Its Kind has a Class.
 type Risk struct {
 	Kind    Kind
 	Service string
@@ -31,7 +31,7 @@ type Risk struct {
 // A Kind classifies a Risk. A question names the first kind that it is about, in this order.
 type Kind int
 
-// The kinds. Each needs a sentence in Risk.Text, and one in Summarize if a habit needs it. Downtime stays the last.
+// The kinds. Each needs a sentence in Risk.Text, and a row in classes.go. Downtime stays the last.
 const (
 	ApplicationRemoved Kind = iota
 	DataReplaced            // by data of an earlier time; Detail is its origin

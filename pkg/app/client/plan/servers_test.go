@@ -28,7 +28,7 @@ func TestANewClientOfAnotherApplicationsServer(t *testing.T) {
 	require.Equal(t, []string{"shop: uses service db of board on the network data from now on"}, twin.ServerNotes())
 	require.Len(t, textsOf(twin, DataOfTwin), 1)
 	require.Contains(t, textsOf(twin, DataOfTwin)[0], "shop uses service db of board in the same way as notes does, so it can change the data of notes")
-	require.Equal(t, Consent{Asks: true}, Make(twin, Intent{Verb: Deploy}).Consent(Intent{Verb: Deploy}))
+	require.Equal(t, Consent{Asks: true, Risk: "lets shop change the data of notes"}, Make(twin, Intent{Verb: Deploy}).Consent(Intent{Verb: Deploy}))
 	require.Len(t, textsOf(deploy(nil, list(clientOf("site", "notes", "b"))), DataOfTwin), 1, "the same image and database")
 	require.Len(t, textsOf(deploy(apart, list(live)), DataOfTwin), 1, "a later change of the database")
 	require.Len(t, textsOf(twin.with(func(f *Facts) { f.Fellows = nil }), DataOfTwin), 1, "a deployer")

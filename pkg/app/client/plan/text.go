@@ -10,7 +10,6 @@ import (
 
 	"github.com/dustin/go-humanize/english"
 
-	"github.com/corebox-os/corebox/pkg/base/lists"
 	"github.com/corebox-os/corebox/pkg/model/advice"
 	"github.com/corebox-os/corebox/pkg/model/project"
 )
@@ -82,10 +81,7 @@ func (r Risk) Text(words advice.Words, application string) string {
 	case PortOpens, PortCloses:
 		return r.textOfPort(service)
 	case Downtime:
-		if r.Detail != "" {
-			return service + " is down for a while, also for " + r.Detail
-		}
-		return service + " is down for a while"
+		return textOfDowntime([]Risk{r})
 	}
 	return map[Kind]string{
 		ApplicationRemoved: r.Object + " is removed; its data stays on its nodes",
@@ -179,44 +175,6 @@ func WayBackToData(words advice.Words, application string, revision int, cause p
 	restore := words.Quote("restore", application, append(slices.Clone(cause.Saved), "--snapshot", fmt.Sprintf("%.8s", cause.Snapshot))...)
 	const format = "%s brings back the data from before revision %d, which lacks what was written since %s"
 	return fmt.Sprintf(format, restore, revision, cause.SavedAt.UTC().Format(time.RFC3339))
-}
-
-// Summarize completes the sentence "this ..." for the result of Unconsented.
-func Summarize(risks []Risk, application string) string {
-	const shown = 10
-	names := lists.Map(risks[:min(len(risks), shown)], func(r Risk) string { return cmp.Or(r.Object, r.Service) })
-	list := strings.Join(slices.Compact(names), ", ")
-	if len(risks) > shown {
-		list += fmt.Sprintf(" and %d more", len(risks)-shown)
-	}
-	summaries := map[Kind]string{
-		ApplicationRemoved: "removes the application " + list,
-		DataReplaced:       "replaces the data that " + application + " has now",
-		DataConverted:      "stops " + application + " to upgrade the database of " + list,
-		OldStops:           "stops the site on " + risks[0].Detail,
-		OldPauses:          "stops the site on " + risks[0].Detail,
-		WritesMisled:       "lets the name " + list + " lead to the wrong server",
-		ServiceRemoved:     "removes " + list + " from " + application,
-		DomainGoes:         "stops serving " + list,
-		PasswordGoes:       "removes the password of " + list,
-		OldPasswordLapses:  "serves " + list + " without the protection that its other proxy had",
-		OldFilterLapses:    "serves " + list + " without the protection that its other proxy had",
-		WayOutCloses:       "confines " + list,
-		WayOutOpens:        "ends the confinement of " + list,
-		FilesClosed:        "takes away the right to read " + list,
-		SiteInterrupted:    "can interrupt " + list,
-		ServiceStopped:     "stops " + list,
-		GroupEmptied:       "takes the last node from group " + list,
-		SecretsIgnored:     "ignores the variables in the cluster's secrets (" + list + ")",
-		VariableEmptied:    "empties the variable " + list,
-		PortTakenBack:      "closes these ports to other hosts: " + list,
-		PortExposedAgain:   "opens these ports to all hosts again: " + list,
-		MetadataCloses:     "keeps " + list + " from the hoster's metadata service",
-		MetadataOpensAgain: "lets " + list + " read the hoster's metadata service again",
-		SitePortCloses:     "keeps other applications from the port of " + list,
-		SitePortOpensAgain: "lets other applications reach " + list + " round the proxy again",
-	}
-	return cmp.Or(summaries[risks[0].Kind], "cannot be undone")
 }
 
 // Text completes the sentence "APPLICATION: ...". It is empty for a plain rollout, which the nodes' own steps describe.

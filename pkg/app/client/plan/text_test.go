@@ -8,18 +8,24 @@ import (
 	"github.com/corebox-os/corebox/pkg/model/advice"
 )
 
-// Risk.Text and Summarize each end with the sentence of one kind, which a kind without its own case would get too.
-func TestEveryKindOfRiskHasItsOwnSentences(t *testing.T) {
-	risk := func(kind Kind) Risk { return Risk{Kind: kind, Service: "web", Object: "it", Detail: "n1"} }
-	for kind := range Downtime {
-		require.NotEqual(t, risk(Downtime).Text(advice.Words{}, "shop"), risk(kind).Text(advice.Words{}, "shop"), "Risk.Text lacks the kind %d", kind)
+func TestEveryKindHasAClassAndASentence(t *testing.T) {
+	for kind := range Downtime + 1 {
+		finding := Risk{Kind: kind, Service: "web", Object: "it", Detail: "n1"}
+		require.NotEmpty(t, finding.Text(advice.Words{}, "shop"), "Risk.Text lacks the kind %d", kind)
+		require.NotZero(t, kind.Class(), "classes.go lacks the kind %d", kind)
+		summary := Summarize([]Risk{finding}, "shop")
+		require.Equal(t, kind.Class() == ClassRisk, summary != "", "the summary of the kind %d", kind)
+		require.NotContains(t, summary, "{")
 	}
-	for _, verb := range []Verb{Deploy, Apply, Rollback, Restore, Undo, Move, Rename, Stop, Start, Restart, Scale, Remove, BackUp, RunJob, SetProxy, AutoUpdate} {
-		for _, kind := range habitOf(Intent{Verb: verb}).needs {
-			isAsIrreversible := Summarize([]Risk{risk(kind)}, "shop") == Summarize([]Risk{risk(Irreversible)}, "shop")
-			require.Equal(t, kind == Irreversible, isAsIrreversible, "Summarize lacks the kind %d", kind)
-		}
-	}
+}
+
+func TestAnApplicationHasOneLineForItsDowntime(t *testing.T) {
+	p := Plan{Application: "shop", Risks: []Risk{
+		{Kind: ServiceRemoved, Service: "cron"}, {Kind: Downtime, Service: "db", Detail: "wiki"}, {Kind: Downtime, Service: "web"}, {Kind: PasswordComes, Object: "a.test"},
+	}}
+	notes := []string{"a.test will ask every visitor for a password", "services db and web are down for a while, also for wiki"}
+	require.Equal(t, notes, p.NoteTexts(advice.Words{}))
+	require.Equal(t, []string{"service cron is removed"}, p.RiskTexts(advice.Words{}))
 }
 
 func TestWrittenFilesOfARemovedNodeComeBackWithTheWholeApplication(t *testing.T) {
