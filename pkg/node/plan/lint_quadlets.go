@@ -199,11 +199,15 @@ func (p *planner) reportQuadlet(at position, failure quadlet.FileError) {
 func (p *planner) isModel() bool {
 	system := p.whole
 	for {
-		overlay, ok := system.(*Overlay)
-		if !ok {
-			_, isImage := system.(Image)
-			return isImage
+		switch s := system.(type) {
+		case *Overlay:
+			system = s.System
+		case traced:
+			system = s.System
+		case Image:
+			return true
+		default:
+			return false
 		}
-		system = overlay.System
 	}
 }

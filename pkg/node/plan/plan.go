@@ -31,6 +31,8 @@ type Node struct {
 	Group string
 	// Others are the node's other configs. The plan leaves what they set alone.
 	Others []Layer
+	// Footprint, if set, gets what the plan reads and sets.
+	Footprint *Footprint
 }
 
 // A Record is what the next plan needs to know about this one.
@@ -84,7 +86,8 @@ func Make(c *config.Config, node Node, report *document.Report) Plan {
 		Report: report, Node: node, config: c, wanted: map[string]change.Entry{}, origin: map[string]position{}, mentioned: map[[2]string]bool{},
 		record: Record{Original: map[string]change.Entry{}, Appended: map[string][]byte{}, Written: map[string]string{}},
 	}
-	p.whole, p.System = node.System, without{node.System, node.Others}
+	p.whole = traced{node.System, node.Footprint}
+	p.System = without{p.whole, node.Others}
 	p.undoPrevious()
 	p.shareAccounts()
 	p.accounts()
@@ -100,6 +103,9 @@ func Make(c *config.Config, node Node, report *document.Report) Plan {
 		p.forGroup()
 	}
 	changes := p.changes()
+	if p.Footprint != nil {
+		p.Footprint.notePlan(changes, p.record)
+	}
 	return Plan{Changes: changes, Record: p.record, TakenOver: p.takenOver, GivenBack: p.givenBack}
 }
 

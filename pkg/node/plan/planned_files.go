@@ -77,6 +77,7 @@ func (f *plannedFiles) ReadDir(name string) (entries []fs.DirEntry, err error) {
 	if err != nil {
 		return nil, err
 	}
+	f.p.Footprint.noteRead(listingOf(dir))
 	known := slices.Concat(slices.Collect(maps.Keys(f.p.wanted)), slices.Collect(maps.Keys(f.p.Applied.Written)))
 	for _, layer := range f.p.Others {
 		known = slices.AppendSeq(known, maps.Keys(layer.Record.Written))

@@ -42,6 +42,8 @@ type stack struct {
 	groups appliedGroups
 
 	takenOver, givenBack []string // see plan.Plan
+
+	footprint *plan.Footprint // may be nil
 }
 
 func (s *stack) layers() []plan.Layer { return append(s.groups.layers(), plan.Layer{Record: s.own}) }
@@ -52,7 +54,7 @@ func (s *stack) put(d GroupDocument, c *config.Config, report *document.Report) 
 	delete(s.groups, d.Group)
 	p := plan.Make(c, plan.Node{
 		System: &s.Overlay, Image: s.image, Applied: previous, InService: true,
-		Group: d.Group, Others: s.layers(),
+		Group: d.Group, Others: s.layers(), Footprint: s.footprint,
 	}, report)
 	s.Add(p.Changes)
 	s.takenOver, s.givenBack = append(s.takenOver, p.TakenOver...), append(s.givenBack, p.GivenBack...)

@@ -64,16 +64,16 @@ func (c *Catalog) warningsBeside(d Draft, others []Draft) []document.Problem {
 	if len(d.warnings) == 0 {
 		return nil
 	}
-	var ignored, report document.Report
-	model, nodes := provision.NewModel(c.applets), c.selected(d.Revision)
+	var beside []*provision.Candidate
+	nodes := c.selected(d.Revision)
 	for _, other := range others {
 		lacksIt := func(node string) bool { return other.For(c.Nodes[node].Labels).IsZero() }
 		isOnAll := other.Selector.Covers(d.Selector) || len(nodes) > 0 && !slices.ContainsFunc(nodes, lacksIt)
 		if other.Group != d.Group && other.isConfig() && isOnAll {
-			model.Put(other.Group, other.document(), &ignored)
+			beside = append(beside, c.candidate(other))
 		}
 	}
-	model.Put(d.Group, d.document(), &report)
+	report := c.candidate(d).After(beside)
 	if report.Failed() { // Check reports that conflict
 		return d.warnings
 	}

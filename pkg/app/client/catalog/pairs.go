@@ -21,9 +21,6 @@ type pairedConfig struct {
 
 // conflicts tries both orders, because a node may join the groups in either.
 func (c *Catalog) conflicts(a, b Draft) []string {
-	if c.pairs.configs == nil {
-		c.pairs = pairs{map[string][]pairedConfig{}, map[[2]*provision.Candidate][]string{}}
-	}
 	first, second := c.candidate(a), c.candidate(b)
 	if problems := c.pairs.inOrder(second, first); len(problems) > 0 {
 		return problems
@@ -32,6 +29,9 @@ func (c *Catalog) conflicts(a, b Draft) []string {
 }
 
 func (c *Catalog) candidate(d Draft) *provision.Candidate {
+	if c.pairs.configs == nil {
+		c.pairs = pairs{map[string][]pairedConfig{}, map[[2]*provision.Candidate][]string{}}
+	}
 	for _, known := range c.pairs.configs[d.Group] {
 		if bytes.Equal(known.text, d.Text) {
 			return known.candidate
