@@ -12,7 +12,7 @@ import (
 var errFull = errors.New("no available IPv4 addresses on this network's address pools")
 
 // defaultPools are where subnets come from if a person gives none. They cover the same addresses as Docker's, and the
-// first eleven subnets are the same. The rest are smaller, because Docker's 31 are too few for a node's 64 applications.
+// first eleven subnets are the same. The rest are smaller, because Docker's 31 are too few for a node's applications.
 func defaultPools() []Pool {
 	return []Pool{
 		{netip.MustParsePrefix("172.17.0.0/16"), 16}, {netip.MustParsePrefix("172.18.0.0/16"), 16}, {netip.MustParsePrefix("172.19.0.0/16"), 16},

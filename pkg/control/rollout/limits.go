@@ -13,7 +13,7 @@ import (
 // The limits of groups.
 const (
 	MaxDocument = 1 << 20 // bytes, with local files embedded
-	MaxGroups   = 64
+	MaxGroups   = 256
 	MaxHistory  = 20 // revisions of a group, besides the stable revision
 	MaxParallel = 1000
 	MaxTimeout  = time.Hour
