@@ -3,19 +3,14 @@
 package anchors
 
 import (
-	"crypto/ed25519"
 	"crypto/x509"
 	"encoding/pem"
 	"errors"
 	"fmt"
-	"net"
-	"os"
-	"regexp"
 	"slices"
 	"strings"
 
 	"golang.org/x/crypto/ssh"
-	"golang.org/x/crypto/ssh/knownhosts"
 
 	"github.com/corebox-os/corebox/pkg/model/gitsource"
 )
@@ -38,49 +33,6 @@ func CAs(text []byte) (string, error) {
 	return string(kept), nil
 }
 
-// HostKeys returns the keys that a known_hosts file has for HOST:PORT, also under a hashed name or a pattern.
-func HostKeys(text []byte, address string) (lines []string, err error) {
-	authorities := regexp.MustCompile(`(?m)^[ \t]*@cert-authority\s.*$`) // the library would list them as host keys
-	check, err := parseKnownHosts(authorities.ReplaceAll(text, nil))
-	if err != nil {
-		return nil, err
-	}
-	// The library lists a host's keys only when it refuses another one.
-	stranger, err := ssh.NewPublicKey(make(ed25519.PublicKey, ed25519.PublicKeySize))
-	if err != nil {
-		return nil, err
-	}
-	if refusal, is := errors.AsType[*knownhosts.KeyError](check(address, new(net.TCPAddr), stranger)); is {
-		for _, known := range refusal.Want {
-			if check(address, new(net.TCPAddr), known.Key) == nil { // it may be revoked
-				lines = append(lines, lineOf(known.Key))
-			}
-		}
-	}
-	if lines == nil {
-		return nil, fmt.Errorf("it has no key for %s", knownhosts.Normalize(address))
-	}
-	return slices.Compact(slices.Sorted(slices.Values(lines))), nil
-}
-
-// parseKnownHosts needs a file of its own, because the library takes only a name, and the user's may be a pipe.
-func parseKnownHosts(text []byte) (ssh.HostKeyCallback, error) {
-	file, err := os.CreateTemp("", "known_hosts")
-	if err != nil {
-		return nil, err
-	}
-	defer func() { _ = os.Remove(file.Name()) }() // it has only public keys
-	_, unwritten := file.Write(text)
-	if err := errors.Join(unwritten, file.Close()); err != nil {
-		return nil, err
-	}
-	check, err := knownhosts.New(file.Name())
-	if err != nil {
-		return nil, errors.New(strings.Replace(err.Error(), "knownhosts: "+file.Name()+":", "line ", 1))
-	}
-	return check, nil
-}
-
 func lineOf(key ssh.PublicKey) string {
 	return strings.TrimSpace(string(ssh.MarshalAuthorizedKey(key)))
 }
@@ -97,7 +49,11 @@ func Signers(text []byte) (all gitsource.Signers, err error) {
 		line = strings.TrimSpace(line)
 		switch {
 		case line == pgpEnd && block != "":
-			all.PGP, block = append(all.PGP, block+line+"\n"), ""
+			block += line + "\n"
+			if !hasPublicKeys(block) {
+				return gitsource.Signers{}, fmt.Errorf("the block that ends in line %d is damaged, or has no public OpenPGP key", i+1)
+			}
+			all.PGP, block = append(all.PGP, block), ""
 		case line == pgpBegin, block != "":
 			block += line + "\n"
 		case line != "" && !strings.HasPrefix(line, "#"):
