@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"strings"
+	"time"
 	"unicode"
 
 	"github.com/go-git/go-git/v5/plumbing"
@@ -35,6 +36,7 @@ func Serve(ctx context.Context, request remote.Request) (reply remote.Reply) {
 	}
 	fault, isInvalid := errors.AsType[invalid](err)
 	reply.Failure, reply.IsInvalid, reply.File = plain(err.Error(), 400), isInvalid || isTooLarge(err), plain(fault.file, 400)
+	reply.RetryAfter = remote.RetryAfter(err)
 	return reply
 }
 
@@ -43,11 +45,7 @@ func isTooLarge(err error) bool {
 }
 
 func checkOut(ctx context.Context, request remote.Request) (reply remote.Reply, err error) {
-	pack, err := request.Repository.Snapshot(ctx, request.Head)
-	if err != nil {
-		return reply, err
-	}
-	objects, err := unpack(pack)
+	objects, err := fetchSnapshot(ctx, request)
 	if err != nil {
 		return reply, err
 	}
@@ -59,10 +57,14 @@ func checkOut(ctx context.Context, request remote.Request) (reply remote.Reply, 
 	for _, parent := range commit.ParentHashes {
 		reply.Parents = append(reply.Parents, parent.String())
 	}
-	if err := verify(commit, request.Repository.Settings.Signers); err != nil {
+	err = verify(commit, request.Repository.Settings.Signers, time.Now())
+	if errors.Is(err, errAhead) { // time repairs that
+		return reply, err
+	}
+	if err != nil {
 		return reply, invalid{error: err}
 	}
-	if err := writeTree(objects, commit.TreeHash, request.Dir, request.Repository.Settings.Path); err != nil {
+	if err := writeTree(ctx, objects, commit.TreeHash, request.Dir, request.Repository.Settings.Path); err != nil {
 		return reply, err
 	}
 	reply.Changes = changesSince(ctx, request, commit)

@@ -211,7 +211,7 @@ func TestSignatures(t *testing.T) {
 	check("")
 	replaceHead(strings.Replace(git.Git("cat-file", "commit", "HEAD"), "by ann", "edited", 1) + "\n")
 	check("not valid")
-	for key, want := range map[*openpgp.Entity]string{pgp: "", otherPGP: "no valid signature"} {
+	for key, want := range map[*openpgp.Entity]string{pgp: "", otherPGP: "not one of --signers"} {
 		var signature strings.Builder
 		require.NoError(t, openpgp.ArmoredDetachSign(&signature, key, strings.NewReader(unsigned), nil))
 		header := "\ngpgsig " + strings.ReplaceAll(signature.String(), "\n", "\n ") + "\n\n"

@@ -50,3 +50,19 @@ func TestLimits(t *testing.T) {
 	_, _ = rand.Read(noise) // it never fails
 	refused(remote.ErrTooLarge, "100644 blob "+g.blob(string(noise))+"\tnoise")
 }
+
+func TestScreenshotsDoNotCountTowardsTheLimits(t *testing.T) {
+	git := gittest.New(t)
+	git.Git("config", "core.compression", "0")
+	git.Git("config", "uploadpack.allowFilter", "true")
+	noise := make([]byte, remote.MaxDownload+1)
+	_, _ = rand.Read(noise) // it never fails
+	git.Write("docs/screenshot.png", string(noise))
+	r := overHTTPS(t, git.Handler(token))
+	for mount, want := range map[string]string{"./site": "", "${SITE}": "", "./docs": remote.ErrTooLarge.Error()} {
+		git.Write("compose.yaml", "services: {web: {volumes: ['"+mount+":/srv']}}")
+		git.Commit(mount)
+		reply, _ := fetch(t, r)
+		require.Equal(t, want, reply.Failure, mount)
+	}
+}

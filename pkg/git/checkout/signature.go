@@ -4,7 +4,9 @@ import (
 	"bytes"
 	"errors"
 	"fmt"
+	"io"
 	"strings"
+	"time"
 
 	"github.com/go-git/go-git/v5/plumbing"
 	"github.com/go-git/go-git/v5/plumbing/object"
@@ -15,27 +17,12 @@ import (
 )
 
 // verify accepts a commit that one of the signers has signed, and any commit if there are none.
-func verify(commit *object.Commit, signers gitsource.Signers) error {
+func verify(commit *object.Commit, signers gitsource.Signers, now time.Time) error {
 	switch {
 	case signers.Count() == 0:
 		return nil
 	case commit.PGPSignature == "":
 		return errors.New("it is not signed")
-	case strings.HasPrefix(commit.PGPSignature, "-----BEGIN SSH SIGNATURE-----"):
-		return verifySSH(commit, signers.SSH)
-	}
-	for _, keys := range signers.PGP {
-		if _, err := commit.Verify(keys); err == nil {
-			return nil
-		}
-	}
-	return errors.New("it has no valid signature by one of --signers")
-}
-
-func verifySSH(commit *object.Commit, keys []string) error {
-	signature, err := sshsig.Unarmor([]byte(commit.PGPSignature))
-	if err != nil {
-		return fmt.Errorf("its signature is damaged: %w", err)
 	}
 	signed := new(plumbing.MemoryObject)
 	if err := commit.EncodeWithoutSignature(signed); err != nil {
@@ -44,6 +31,20 @@ func verifySSH(commit *object.Commit, keys []string) error {
 	text, err := signed.Reader()
 	if err != nil {
 		return err
+	}
+	switch kind, _, _ := strings.Cut(commit.PGPSignature, "\n"); strings.TrimSpace(kind) {
+	case "-----BEGIN SSH SIGNATURE-----":
+		return verifySSH(text, commit.PGPSignature, signers.SSH)
+	case "-----BEGIN SIGNED MESSAGE-----":
+		return errors.New("it has an X.509 signature, and only SSH and OpenPGP are supported")
+	}
+	return verifyPGP(text, commit.PGPSignature, signers.PGP, now)
+}
+
+func verifySSH(text io.Reader, armored string, keys []string) error {
+	signature, err := sshsig.Unarmor([]byte(armored))
+	if err != nil {
+		return fmt.Errorf("its signature is damaged: %w", err)
 	}
 	for _, line := range keys {
 		key, _, _, _, err := ssh.ParseAuthorizedKey([]byte(line))

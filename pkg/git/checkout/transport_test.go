@@ -1,13 +1,16 @@
 package checkout
 
 import (
+	"bytes"
 	"fmt"
 	"io"
+	"maps"
 	"net/http"
 	"net/http/httptest"
 	"os"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
@@ -105,5 +108,55 @@ func TestABrokenDownloadIsNoFaultOfTheCommit(t *testing.T) {
 		assert.NotContains(t, reply.Failure, token, name)
 		assert.False(t, reply.IsInvalid, name)
 		assert.NoFileExists(t, dir+"/web.bu", name)
+	}
+}
+
+// Azure DevOps speaks only version 0, and insists on multi_ack. Bitbucket insists on its user.
+func TestAServerWithTheDemandsOfAzureDevOpsAndBitbucket(t *testing.T) {
+	git := gittest.New(t)
+	first := git.Commit("first")
+	git.Commit("second")
+	head := git.Commit("third")
+	backend := git.Handler(token)
+	r := overHTTPS(t, http.HandlerFunc(func(w http.ResponseWriter, request *http.Request) {
+		body, _ := io.ReadAll(request.Body) // the client notices a part
+		request.Body = io.NopCloser(bytes.NewReader(body))
+		request.Header.Del("Git-Protocol")
+		switch user, _, _ := request.BasicAuth(); {
+		case user != "x-token-auth":
+			w.WriteHeader(http.StatusUnauthorized)
+		case len(body) > 0 && !bytes.Contains(body, []byte("multi_ack")):
+			w.WriteHeader(http.StatusBadRequest)
+		default:
+			backend.ServeHTTP(w, request)
+		}
+	}))
+	require.Len(t, changesOf(t, r, head, first), 2)
+	require.Equal(t, remote.Reply{IsAncestor: true}, Serve(t.Context(), remote.Request{Repository: r, Head: head, Earlier: first}))
+}
+
+func TestARefusalHasTheServersReasonAndItsWait(t *testing.T) {
+	const date = "Wed, 01 Jan 2020 00:00:00 GMT"
+	for _, row := range []struct {
+		status                 int
+		kind, body, retryAfter string
+		want                   string
+		wait                   time.Duration
+	}{
+		{429, "text/plain", "slow\ndown, " + token + "\x1b\n", "120", "the server responds with status 429; it says: slow down, ***?", 2 * time.Minute},
+		{403, "application/json", `{"message": "rate"}`, "Wed, 01 Jan 2020 00:05:00 GMT", `the server responds with status 403; it says: {"message": "rate"}`, 5 * time.Minute},
+		{503, "text/html", "<html>", "999999999", "the server responds with status 503", 24 * time.Hour},
+		{403, "text/plain", "use SSO", "soon", "the server denies access (status 403); check the token that --secret names; it says: use SSO", 0},
+		{203, "text/html", "<html>Sign in", "", "the server denies access (status 203); check the token that --secret names", 0},
+	} {
+		r := overHTTPS(t, http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
+			maps.Copy(w.Header(), http.Header{"Content-Type": {row.kind}, "Date": {date}, "Retry-After": {row.retryAfter}})
+			w.WriteHeader(row.status)
+			_, _ = io.WriteString(w, row.body) // the client may have gone
+		}))
+		_, err := r.Head(t.Context())
+		assert.Equal(t, row.wait, remote.RetryAfter(err))
+		reply := Serve(t.Context(), remote.Request{Repository: r, Head: strings.Repeat("1", 40), Dir: t.TempDir()})
+		assert.Equal(t, remote.Reply{Failure: row.want, RetryAfter: row.wait}, reply)
 	}
 }

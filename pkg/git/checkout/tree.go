@@ -2,18 +2,21 @@ package checkout
 
 import (
 	"cmp"
+	"context"
 	"errors"
 	"fmt"
 	"io"
 	"io/fs"
 	"os"
 	"path"
+	"slices"
 	"strings"
 
 	"github.com/go-git/go-git/v5/plumbing"
 	"github.com/go-git/go-git/v5/plumbing/filemode"
 	"github.com/go-git/go-git/v5/plumbing/object"
-	"github.com/go-git/go-git/v5/plumbing/storer"
+
+	"github.com/corebox-os/corebox/pkg/base/lists"
 )
 
 const (
@@ -23,25 +26,31 @@ const (
 
 // A writer writes one commit's files. It counts them itself, because a small tree can name one object very often.
 type writer struct {
-	objects storer.EncodedObjectStorer
+	objects *snapshot
 	root    *os.Root
 	files   int
 	bytes   int64
 	links   []string
-	// unusable has the submodules, and the links that lead out of the repository.
+	// unusable has the submodules, the links that lead out of the repository, and the files that cannot be converted.
 	unusable []invalid
+	// omitted has the large files that were not fetched, by their paths.
+	omitted map[string]file
 }
 
-// writeTree refuses a submodule or a link that leaves the repository, if it is in the directory that is applied. Elsewhere each
-// becomes a link to itself, so that only a config that uses it fails.
-func writeTree(objects storer.EncodedObjectStorer, tree plumbing.Hash, dir, applied string) error {
+// A file is an entry of a tree, with the rules of the .gitattributes above it.
+type file struct {
+	object.TreeEntry
+	rules []rule
+}
+
+func writeTree(ctx context.Context, objects *snapshot, tree plumbing.Hash, dir, applied string) error {
 	root, err := os.OpenRoot(dir)
 	if err != nil {
 		return err
 	}
 	defer func() { _ = root.Close() }() // each file was closed
-	w := writer{objects: objects, root: root}
-	if err := w.writeDir(".", tree); err != nil {
+	w := writer{objects: objects, root: root, omitted: map[string]file{}}
+	if err := w.writeDir(ctx, ".", tree, builtInRules); err != nil {
 		return err
 	}
 	for _, name := range w.links { // a link may lead through others, so all of them exist by now
@@ -49,29 +58,49 @@ func writeTree(objects storer.EncodedObjectStorer, tree plumbing.Hash, dir, appl
 			w.unusable = append(w.unusable, invalid{name, errors.New("this link leads out of the repository, or to no file")})
 		}
 	}
-	for _, entry := range w.unusable {
-		if applied == "" || isWithin(entry.file, applied) || isWithin(applied, entry.file) {
-			return entry
-		}
-		if err := root.RemoveAll(entry.file); err != nil {
-			return err
-		}
-		if err := root.Symlink(path.Base(entry.file), entry.file); err != nil {
-			return err
-		}
+	if err := w.blockUnusable(applied); err != nil {
+		return err
 	}
 	if info, err := root.Stat(cmp.Or(applied, ".")); err != nil || !info.IsDir() {
 		return invalid{applied, errors.New("the commit has no such directory")}
 	}
+	if err := w.writeNeeded(ctx, cmp.Or(applied, ".")); err != nil {
+		return err
+	}
+	return w.blockUnusable(applied)
+}
+
+// blockUnusable refuses an unusable entry in the directory that is applied. Elsewhere each becomes a link to itself, so that
+// only a config that uses it fails.
+func (w *writer) blockUnusable(applied string) error {
+	for _, entry := range w.unusable {
+		if applied == "" || isWithin(entry.file, applied) || isWithin(applied, entry.file) {
+			return entry
+		}
+		if err := w.root.RemoveAll(entry.file); err != nil {
+			return err
+		}
+		if err := w.root.Symlink(path.Base(entry.file), entry.file); err != nil {
+			return err
+		}
+	}
+	w.unusable = nil
 	return nil
 }
 
 func isWithin(name, dir string) bool { return strings.HasPrefix(name+"/", dir+"/") }
 
-func (w *writer) writeDir(dir string, id plumbing.Hash) error {
+func (w *writer) writeDir(ctx context.Context, dir string, id plumbing.Hash, rules []rule) error {
 	tree, err := object.GetTree(w.objects, id)
 	if err != nil {
 		return invalid{dir, fmt.Errorf("cannot read this directory: %w", err)}
+	}
+	own, err := w.rulesIn(ctx, dir, tree)
+	if err != nil {
+		return err
+	}
+	if len(own) > 0 {
+		rules = slices.Concat(rules, own)
 	}
 	seen := map[string]bool{}
 	for _, entry := range tree.Entries {
@@ -84,11 +113,24 @@ func (w *writer) writeDir(dir string, id plumbing.Hash) error {
 		if w.files > maxFiles {
 			return errTooMany
 		}
-		if err := w.writeEntry(name, entry); err != nil {
+		if err := w.writeEntry(ctx, name, file{entry, rules}); err != nil {
 			return err
 		}
 	}
 	return nil
+}
+
+// rulesIn reads the .gitattributes of a directory. As in git, a link does not count.
+func (w *writer) rulesIn(ctx context.Context, dir string, tree *object.Tree) ([]rule, error) {
+	entry, exists := lists.Find(tree.Entries, func(e object.TreeEntry) bool { return e.Name == ".gitattributes" })
+	if !exists || !entry.Mode.IsRegular() && entry.Mode != filemode.Executable {
+		return nil, nil
+	}
+	if err := w.objects.fetch(ctx, []plumbing.Hash{entry.Hash}, maxBytes-w.bytes); err != nil {
+		return nil, err
+	}
+	text, err := w.read(path.Join(dir, entry.Name), entry.Hash)
+	return parseRules(dir, string(text)), err
 }
 
 func isName(name string) bool {
@@ -97,7 +139,7 @@ func isName(name string) bool {
 }
 
 // writeEntry sets each mode itself, because a config's digest must not depend on the umask.
-func (w *writer) writeEntry(name string, entry object.TreeEntry) error {
+func (w *writer) writeEntry(ctx context.Context, name string, entry file) error {
 	switch entry.Mode {
 	case filemode.Submodule:
 		w.unusable = append(w.unusable, invalid{name, errors.New("submodules are not fetched; commit its files instead")})
@@ -109,7 +151,11 @@ func (w *writer) writeEntry(name string, entry object.TreeEntry) error {
 		if err := w.root.Chmod(name, 0o755); err != nil {
 			return err
 		}
-		return w.writeDir(name, entry.Hash)
+		return w.writeDir(ctx, name, entry.Hash, entry.rules)
+	}
+	if w.objects.lacks(entry.Hash) {
+		w.omitted[name] = entry
+		return w.root.WriteFile(name, []byte(placeholder), 0o644)
 	}
 	content, err := w.read(name, entry.Hash)
 	if err != nil {
@@ -118,6 +164,16 @@ func (w *writer) writeEntry(name string, entry object.TreeEntry) error {
 	if entry.Mode == filemode.Symlink {
 		w.links = append(w.links, name)
 		return w.root.Symlink(string(content), name)
+	}
+	size := len(content)
+	content, err = convert(content, entry.Hash, attributesOf(name, entry.rules))
+	if err != nil {
+		w.unusable = append(w.unusable, invalid{name, err})
+		return nil
+	}
+	w.bytes += int64(len(content) - size)
+	if w.bytes > maxBytes {
+		return errUnpacked
 	}
 	mode := fs.FileMode(0o644)
 	if entry.Mode == filemode.Executable {

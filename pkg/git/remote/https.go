@@ -12,12 +12,16 @@ import (
 	"net/http"
 	"net/url"
 	"strings"
+	"time"
 
 	"github.com/corebox-os/corebox/pkg/model/gitsource"
 )
 
-// defaultUser goes with a token alone. GitHub, GitLab and Forgejo take any name.
-const defaultUser = "git"
+// The users for a token alone. GitHub, GitLab, Forgejo and Azure DevOps take any name.
+const (
+	defaultUser   = "git"
+	bitbucketUser = "x-token-auth"
+)
 
 const maxRedirects = 5
 
@@ -29,10 +33,11 @@ type httpsSession struct {
 	response io.ReadCloser // the last one
 }
 
+// login returns no user for a token alone.
 func (r Repository) login() (user, token string) {
 	user, token, hasUser := strings.Cut(r.credentialText(), ":")
 	if !hasUser || token == "" {
-		return defaultUser, user
+		return "", user
 	}
 	return user, token
 }
@@ -59,16 +64,41 @@ func (r Repository) openHTTPS(ctx context.Context, l gitsource.Location, protoco
 	if protocol != "" {
 		s.header.Set("Git-Protocol", protocol)
 	}
-	if user, token := r.login(); token != "" {
-		s.header.Set("Authorization", "Basic "+basicLogin(user, token))
-	}
-	final, err := s.send(http.MethodGet, "/info/refs?service=git-upload-pack", "", "advertisement")
+	final, err := s.greet(r.logins(l))
 	if err != nil {
 		s.close()
 		return nil, err
 	}
 	s.base = "https://" + final.Host + strings.TrimSuffix(final.EscapedPath(), "/info/refs")
 	return s, nil
+}
+
+// logins returns the basic logins to try, or only "". Bitbucket also runs under its customers' names.
+func (r Repository) logins(l gitsource.Location) []string {
+	switch user, token := r.login(); {
+	case token == "":
+		return []string{""}
+	case user != "":
+		return []string{basicLogin(user, token)}
+	case l.Address == "bitbucket.org:443":
+		return []string{basicLogin(bitbucketUser, token)}
+	default:
+		return []string{basicLogin(defaultUser, token), basicLogin(bitbucketUser, token)}
+	}
+}
+
+// greet keeps the first login that the server knows, and returns the URL that has responded.
+func (s *httpsSession) greet(logins []string) (final *url.URL, err error) {
+	for _, login := range logins {
+		if login != "" {
+			s.header.Set("Authorization", "Basic "+login)
+		}
+		final, err = s.send(http.MethodGet, "/info/refs?service=git-upload-pack", "", "advertisement")
+		if refused, _ := errors.AsType[refusal](err); refused.status != http.StatusUnauthorized {
+			break
+		}
+	}
+	return final, err
 }
 
 // checkRedirect keeps the token with its server, and the configs encrypted. It names no path, which may have a token.
@@ -101,14 +131,10 @@ func (s *httpsSession) send(method, path, body, kind string) (*url.URL, error) {
 		return nil, explainHTTPS(err)
 	}
 	s.response = response.Body
-	switch status := response.StatusCode; {
-	case status == http.StatusUnauthorized, status == http.StatusForbidden:
-		return nil, fmt.Errorf("the server denies access (status %d); check the token that --secret names", status)
-	case status == http.StatusNotFound:
-		return nil, errors.New("the server has no such repository, or hides it without a token (status 404)")
-	case status != http.StatusOK:
-		return nil, fmt.Errorf("the server responds with status %d", status)
-	case !strings.HasPrefix(response.Header.Get("Content-Type"), "application/x-git-upload-pack-"+kind):
+	if response.StatusCode != http.StatusOK {
+		return nil, refusalOf(response, time.Now())
+	}
+	if !strings.HasPrefix(response.Header.Get("Content-Type"), "application/x-git-upload-pack-"+kind) {
 		return nil, errNotGit
 	}
 	return response.Request.URL, nil

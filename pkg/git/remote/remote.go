@@ -4,6 +4,7 @@
 package remote
 
 import (
+	"cmp"
 	"context"
 	"encoding/hex"
 	"errors"
@@ -150,7 +151,7 @@ func (r Repository) publishable(ctx context.Context, err error) error {
 	}
 	text := withoutLocalAddress(err)
 	user, token := r.login()
-	for _, private := range []string{basicLogin(user, token), token, user} {
+	for _, private := range []string{basicLogin(cmp.Or(user, defaultUser), token), basicLogin(bitbucketUser, token), token, user} {
 		if token != "" && private != defaultUser && private != "" {
 			text = strings.ReplaceAll(text, private, "***")
 		}
@@ -161,7 +162,7 @@ func (r Repository) publishable(ctx context.Context, err error) error {
 		}
 		return '?'
 	}
-	return fmt.Errorf("%.*s", maxError, strings.Map(printable, text))
+	return refusal{text: fmt.Sprintf("%.*s", maxError, strings.Map(printable, text)), wait: RetryAfter(err)}
 }
 
 // credentialText is the credential as its owner has meant it, whatever an editor has added.

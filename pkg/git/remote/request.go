@@ -1,6 +1,10 @@
 package remote
 
-import "github.com/corebox-os/corebox/pkg/model/gitsource"
+import (
+	"time"
+
+	"github.com/corebox-os/corebox/pkg/model/gitsource"
+)
 
 // Verb is the verb of the helper process that takes a Request on its standard input, and prints a Reply. It keeps go-git, and the
 // memory for a pack, out of noded.
@@ -24,6 +28,8 @@ type Reply struct {
 	// IsInvalid says that the Failure is the commit's fault. File is where, if that is known.
 	IsInvalid bool
 	File      string
+	// RetryAfter is how long the server wants no further request, after a Failure.
+	RetryAfter time.Duration
 
 	Commit  gitsource.Commit
 	Parents []string
