@@ -4,7 +4,8 @@ import (
 	"context"
 	"encoding/json"
 	"errors"
-	"slices"
+	"fmt"
+	"strings"
 	"time"
 
 	"github.com/corebox-os/corebox/pkg/app/client/appstatus"
@@ -36,25 +37,36 @@ func (d dashboardApplications) Status(ctx context.Context) ([]byte, error) {
 	}{cards, d.mayReadLogs})
 }
 
-func (d dashboardApplications) Logs(ctx context.Context, name string) ([]byte, error) {
+// Logs has the newest lines of each container, so that a busy one hides no other.
+func (d dashboardApplications) Logs(ctx context.Context, name, service string) ([]byte, error) {
 	const newest = 200
 	if !d.mayReadLogs {
 		return nil, errors.New("permission denied: logs need the role operator")
 	}
-	nodes, err := d.NodesOf(ctx, name)
+	found, err := d.At(appstatus.Public).Read(ctx, name)
 	if err != nil {
 		return nil, err
 	}
-	entries := []nodeapi.LogEntry{}
-	for _, r := range nodeapi.Logs.Ask(ctx, d.Nodes, nodes, 30*time.Second, nodeapi.LogQuery{Project: name, Lines: []int{newest}}) {
-		for _, e := range r.Values {
-			e.Node = r.Node
-			entries = append(entries, e)
-		}
-		if r.Err != nil {
-			entries = append(entries, nodeapi.LogEntry{Time: time.Now(), Node: r.Node, Source: "nodectl", Message: "cannot read the logs: " + r.Err.Error()})
-		}
+	if len(found) == 0 {
+		return nil, fmt.Errorf("there is no application %q", name)
 	}
-	slices.SortStableFunc(entries, func(a, b nodeapi.LogEntry) int { return a.Time.Compare(b.Time) })
-	return json.Marshal(entries[max(0, len(entries)-newest):])
+	query := nodeapi.LogQuery{Project: name, Services: strings.Fields(service), Lines: []int{newest}}
+	nodes, err := found[0].NodesWithLogs(query.Services)
+	if err != nil {
+		return nil, err
+	}
+	type nodeLogs struct {
+		Node    string             `json:"node"`
+		Entries []nodeapi.LogEntry `json:"entries,omitempty"`
+		Failure string             `json:"failure,omitempty"`
+	}
+	all := []nodeLogs{}
+	for _, r := range nodeapi.Logs.Ask(ctx, d.Nodes, nodes, 30*time.Second, query) {
+		logs := nodeLogs{Node: r.Node, Entries: r.Values}
+		if r.Err != nil {
+			logs.Failure = r.Err.Error()
+		}
+		all = append(all, logs)
+	}
+	return json.Marshal(all)
 }

@@ -65,6 +65,8 @@ volumes: {orders: {}}`)
 	b.Screenshot("dashboard")
 	b.Click("#logs-shop summary")
 	b.Sees("body:not(:has(img)) #logs-shop pre", "web-1: <img src=x>")
+	b.Click("#logs-shop option[value=db]")
+	b.Sees("#logs-shop pre", "No container has printed anything.")
 
 	phone := webdriver.Object{"width": 375, "height": 1800, "deviceScaleFactor": 1, "mobile": true}
 	require.NoError(t, b.Send("POST", "/goog/cdp/execute", webdriver.Object{"cmd": "Emulation.setDeviceMetricsOverride", "params": phone}, nil))

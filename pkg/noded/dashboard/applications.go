@@ -8,7 +8,8 @@ import (
 // Applications gives the page what appctl shows, with the caller's role. Both results are JSON.
 type Applications interface {
 	Status(ctx context.Context) ([]byte, error)
-	Logs(ctx context.Context, application string) ([]byte, error)
+	// Logs takes "" for all services.
+	Logs(ctx context.Context, application, service string) ([]byte, error)
 }
 
 // ShowApplications must come before Serve. Without it, the page shows an application only as a group.
@@ -30,5 +31,7 @@ func (s *Server) handleApplications(routes *http.ServeMux) {
 		}))
 	}
 	handle("GET /api/applications", func(r *http.Request) ([]byte, error) { return s.applications.Status(r.Context()) })
-	handle("GET /api/logs/{name}", func(r *http.Request) ([]byte, error) { return s.applications.Logs(r.Context(), r.PathValue("name")) })
+	handle("GET /api/logs/{name}", func(r *http.Request) ([]byte, error) {
+		return s.applications.Logs(r.Context(), r.PathValue("name"), r.FormValue("service"))
+	})
 }

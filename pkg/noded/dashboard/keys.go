@@ -52,7 +52,7 @@ type key struct {
 
 // spans leaves out the cluster's own keys, which include the CA's and the groups' secrets.
 func (b *browser) spans() []span {
-	all, hidden := under(b.prefix), under(layout.Root)
+	all, hidden := under(b.prefix), under(layout.Reserved)
 	below, above := span{all.start, hidden.start}, span{max(all.start, hidden.end), all.end}
 	if all.end != noEnd {
 		below.end = min(below.end, all.end)

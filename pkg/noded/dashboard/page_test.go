@@ -4,7 +4,6 @@ package dashboard
 
 import (
 	"context"
-	"encoding/json"
 	"fmt"
 	"net/netip"
 	"slices"
@@ -25,12 +24,6 @@ import (
 )
 
 const markup = `"><img src=x onerror=alert(1)>&amp;`
-
-func putJSON[T any](f *fixture, key string, value T) {
-	text, err := json.Marshal(value)
-	f.must(err)
-	f.put(key, string(text))
-}
 
 func (f *fixture) revision(number int, digest, selector string) rollout.Revision {
 	s, err := rollout.ParseSelector(selector)
@@ -105,7 +98,7 @@ func TestPage(t *testing.T) {
 	b.Sees("#nodes tbody tr", "61% of 4 GiB")
 	b.Sees("#nodes tbody tr .warn", "tunnel: clear")
 	b.Sees("#services", "db-2:5432")
-	b.Sees("#nodes tbody tr:nth-child(2) .warn", "behind: it is installing 0.3.0")
+	b.Sees("#nodes tbody tr:nth-child(2) [data-heading=Version] .warn", "behind: it is installing 0.3.0")
 	putJSON(f, layout.UpgradeRecords+"db-2", upgrades.Record{Upgrade: upgrades.Release, Standing: upgrades.Failed})
 	putJSON(f, layout.UpgradeCourses+upgrades.Release, upgrades.Course{Course: rollout.Course{Phase: rollout.Paused, FailedOn: "db-2", Failure: markup}})
 	putJSON(f, layout.UpgradeOrders, upgrades.Orders{Upgrades: map[string]upgrades.Order{upgrades.Release: {Images: []upgrades.Image{{Version: "0.3.0"}}}}})
@@ -142,15 +135,16 @@ func TestPage(t *testing.T) {
 	}
 	b.Fill("#prefix", "/many")
 	b.Sees("#page", "51 keys")
-	b.Click("#next:enabled")
+	b.Click("#next")
 	b.Sees("#keys details:only-child code", "/many/50")
 	b.Click("#keys summary")
 	b.Sees("body:not(:has(img)) #keys pre", markup)
-	b.Click("#previous:enabled")
+	b.Click("#previous")
 	b.Sees("#keys code", "/many/00")
 
 	f.kvd.Stop()
 	b.Sees("#problem", "store")
+	b.Sees("#figure-nodes", "Unknown")
 	b.Sees("#group-web", "2 of 4")
 	f.must(b.Send("POST", "/goog/cdp/execute", webdriver.Object{"cmd": "Emulation.setEmulatedMedia", "params": webdriver.Object{
 		"features": []webdriver.Object{{"name": "prefers-color-scheme", "value": "dark"}},
@@ -166,7 +160,9 @@ type fixedApplications string
 
 func (a fixedApplications) Status(context.Context) ([]byte, error) { return []byte(a), nil }
 
-func (fixedApplications) Logs(context.Context, string) ([]byte, error) { return []byte("[]"), nil }
+func (fixedApplications) Logs(context.Context, string, string) ([]byte, error) {
+	return []byte("[]"), nil
+}
 
 func TestSitesAndWholeWords(t *testing.T) {
 	backup := strings.Repeat("restored on trial, ", 20)

@@ -109,11 +109,11 @@ func TestAccess(t *testing.T) {
 
 func TestKeys(t *testing.T) {
 	f := newFixture(t)
-	for _, key := range []string{"/a", "/corebox/cluster", layout.CAKeys, layout.Groups + "x", "/corebox/cluster0", "z", "\xff"} {
+	for _, key := range []string{"/a", "/corebox", layout.CAKeys, layout.Groups + "x", layout.Updates + "lock", "/corebox0", "z", "\xff"} {
 		f.put(key, "v")
 	}
 	for prefix, want := range map[string][]string{
-		"": {"/a", "/corebox/cluster", "/corebox/cluster0", "z", `"\xff"`}, "/c": {"/corebox/cluster", "/corebox/cluster0"},
+		"": {"/a", "/corebox", "/corebox0", "z", `"\xff"`}, "/c": {"/corebox", "/corebox0"},
 		"/a": {"/a"}, "%ff": {`"\xff"`}, layout.Root: nil, layout.CAKeys: nil,
 	} {
 		if got := f.live("prefix=" + prefix)().Keys; !slices.Equal(names(got), want) || got.Total != int64(len(want)) {

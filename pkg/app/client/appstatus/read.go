@@ -84,17 +84,6 @@ func (r *Reader) Read(ctx context.Context, name string) ([]Application, error) {
 	return apps, nil
 }
 
-// NodesOf returns the nodes that have an application, or should have it.
-func (r *Reader) NodesOf(ctx context.Context, name string) (nodes []registry.Node, err error) {
-	all, _, err := r.readStore(ctx, name)
-	for _, f := range all {
-		for _, m := range f.Members {
-			nodes = append(nodes, f.nodes[m.Node])
-		}
-	}
-	return nodes, err
-}
-
 // takeSnapshot does without a quorum if it has to.
 func (r *Reader) takeSnapshot(ctx context.Context) (snapshot clientv3.KV, hasQuorum bool, err error) {
 	ctx, cancel := context.WithTimeout(ctx, 3*storeTimeout)

@@ -97,6 +97,9 @@ type Cluster struct {
 	lacksAlerts  bool // see layout.NoAlerts
 }
 
+// Followed returns the repository that the cluster follows, and how far it has got.
+func (c Cluster) Followed() gitsource.Record { return c.followed }
+
 // facts are what Read has found in the store.
 type facts struct {
 	quorum   bool

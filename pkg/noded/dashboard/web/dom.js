@@ -12,22 +12,33 @@ function fill(element, { style, ...attributes }, ...children) {
   return element;
 }
 
-// Brings an element's children up to date, and leaves alone those that are: a selection, the
-// focus and an expanded value survive changes elsewhere.
+// Brings an element's children up to date, and leaves alone those that are: a selection, the focus and an
+// expanded value survive changes elsewhere. A child with an ID is matched by that, and the others in their order.
 function update(parent, next) {
   const current = [...parent.childNodes];
-  next.forEach((child, i) => {
-    const old = current[i];
-    if (!old) return parent.append(child);
-    if (old.open && old.id === child.id) child.open = true;
-    if (old.isEqualNode(child)) return;
-    if (old.hasChildNodes() && old.cloneNode().isEqualNode(child.cloneNode())) update(old, [...child.childNodes]);
-    else old.replaceWith(child);
+  const byID = Map.groupBy(current, (child) => child.id || "");
+  const wanted = next.map((child) => reuse(byID.get(child.id || "")?.shift(), child));
+  for (const old of new Set(current).difference(new Set(wanted))) old.remove();
+  wanted.forEach((child, i) => {
+    if (parent.childNodes[i] !== child) parent.insertBefore(child, parent.childNodes[i] ?? null);
   });
-  for (const old of current.slice(next.length)) old.remove();
 }
 
-export const show = (id, ...content) => update($(id), content.flat());
+// Returns the old node if it can be made equal to the new one.
+function reuse(old, child) {
+  if (old?.open) child.open = true;
+  if (old?.isEqualNode(child)) return old;
+  const isSameElement = old instanceof Element && old.cloneNode().isEqualNode(child.cloneNode());
+  if (!isSameElement) return child;
+  update(old, [...child.childNodes]);
+  return old;
+}
+
+export const show = (id, ...content) => update($(id), content.flat().filter(Boolean));
+
+const timeFormat = new Intl.DateTimeFormat(undefined, { month: "short", day: "numeric", hour: "2-digit", minute: "2-digit", second: "2-digit" });
+
+export const exactly = (time) => timeFormat.format(new Date(time));
 
 export const muted = (text) => html("span", { class: "muted" }, text);
 
@@ -38,7 +49,9 @@ export const code = (text) => html("code", {}, text);
 // A browser would also break a line at a hyphen, as in the name of a node.
 export const words = (text) => text.split(/(?<=[ ,])/).map((word) => html("span", { class: "word" }, word));
 
+// Each cell gets its heading, which a narrow screen shows above it.
 export function table(headings, rows) {
-  const row = (tag, cells) => html("tr", {}, cells.map((cell) => html(tag, {}, cell)));
-  return html("table", {}, html("thead", {}, row("th", headings)), html("tbody", {}, rows.map((cells) => row("td", cells))));
+  const row = (cells) => html("tr", {}, cells.map((cell, i) => html("td", { "data-heading": headings[i] }, cell)));
+  const head = html("tr", {}, headings.map((heading) => html("th", {}, heading)));
+  return html("table", {}, html("thead", {}, head), html("tbody", {}, rows.map(row)));
 }
