@@ -3,11 +3,11 @@ package dashboard
 import (
 	"context"
 	"fmt"
-	"slices"
 
 	clientv3 "go.etcd.io/etcd/client/v3"
 
 	"github.com/corebox-os/corebox/pkg/app/client/overview"
+	"github.com/corebox-os/corebox/pkg/base/lists"
 	"github.com/corebox-os/corebox/pkg/cluster/events"
 	"github.com/corebox-os/corebox/pkg/cluster/keyspace"
 	"github.com/corebox-os/corebox/pkg/cluster/registry"
@@ -22,16 +22,18 @@ func readRebooting(ctx context.Context, store clientv3.KV, nodes []overview.Node
 	}
 	names := []string{}
 	for _, a := range announcements {
-		isDown := slices.ContainsFunc(nodes, func(n overview.Node) bool { return n.Name == a.Name && n.Health == overview.Down })
-		if !isDown {
+		node := lists.First(nodes, func(n overview.Node) bool { return n.Name == a.Name })
+		if node.Health != overview.Down {
 			continue
 		}
 		later, _, err := events.List(ctx, store, events.After(a.Revision), keyspace.Stale())
 		if err != nil {
 			return nil, err
 		}
-		hasBooted := slices.ContainsFunc(later, events.Filter{Verb: "boot", Target: "node/" + a.Name}.Matches)
-		if !hasBooted {
+		// The event of a boot can arrive before the node's status does.
+		boot, hasBooted := lists.Find(later, events.Filter{Verb: "boot", Target: "node/" + a.Name}.Matches)
+		hasBeenBack := hasBooted && node.LastSeen.After(boot.Time)
+		if !hasBeenBack {
 			names = append(names, a.Name)
 		}
 	}

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"net/url"
 	"testing"
+	"time"
 
 	"github.com/stretchr/testify/require"
 
@@ -69,6 +70,8 @@ func TestAnAnnouncementExcusesOneReboot(t *testing.T) {
 	f.delete(layout.Live + "n2")
 	require.Equal(t, []string{"n1"}, f.live("")().Rebooting)
 	f.record(boot)
+	require.Equal(t, []string{"n1"}, f.live("")().Rebooting, "its status is on its way")
+	putJSON(f, layout.LastSeen+"n1", time.Now().Add(time.Minute))
 	require.Empty(t, f.live("")().Rebooting, "it has been back, so this is a crash")
 }
 

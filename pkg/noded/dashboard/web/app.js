@@ -31,7 +31,8 @@ function drawApplications() {
   if (!status) return error && show("applications", error);
   const predatesDoubt = doubt && status.requested < doubt.since;
   const isCurrent = !statusError && !predatesDoubt && Date.now() - status.received < longestPoll;
-  const judged = (one) => (isCurrent ? health.rebootingApplication(one, snapshot.rebooting) : health.unknownApplication(one, status.received));
+  const rebooting = [...status.rebooting, ...snapshot.rebooting]; // the status may be from before a node's return
+  const judged = (one) => (isCurrent ? health.rebootingApplication(one, rebooting) : health.unknownApplication(one, status.received));
   show("applications", error, applications({ ...status, applications: status.applications.map(judged) }));
 }
 
@@ -71,11 +72,11 @@ async function pollApplications() {
   if (document.hidden || !snapshot) return setTimeout(pollApplications, 200);
   let isOffered = true;
   try {
-    const requested = Date.now();
+    const [requested, rebooting] = [Date.now(), snapshot.rebooting];
     const response = await request("applications");
     isOffered = response.status !== 404;
     const read = isOffered ? await decode(response) : { applications: [] };
-    [status, statusError] = [{ ...read, requested, received: Date.now() }, ""];
+    [status, statusError] = [{ ...read, requested, rebooting: [...rebooting, ...snapshot.rebooting], received: Date.now() }, ""];
   } catch (error) {
     statusError = error.message;
   }
