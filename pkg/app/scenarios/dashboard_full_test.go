@@ -59,8 +59,8 @@ func TestDashboardOfARealCluster(t *testing.T) {
 	b.Sees("#figure-store", "3 of 3 voters up, leader db-")
 	b.Sees("#figure-backup", "last snapshot; the log follows")
 	b.Sees("#nodes", "service Cache: dial tcp 10.77.0.5:6379")
-	b.Sees("#nodes tr:last-child td:nth-child(3)", ":") // a time
-	b.Sees("#group-base .badge:not(.good)", "Done")     // a service of one of its nodes fails
+	b.Sees("#nodes tr:last-child [data-heading='Last seen']", ":") // a time
+	b.Sees("#group-base .badge:not(.good)", "Done")                // a service of one of its nodes fails
 	b.Sees("#group-web:not(:has(.good)) .chip.bad", "web-1 failed")
 	b.Screenshot("dashboard")
 
