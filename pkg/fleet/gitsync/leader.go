@@ -63,6 +63,7 @@ type poll struct {
 	head, failure string
 	repository    remote.Repository
 	secrets       map[string]string // their versions
+	notBefore     time.Time         // the server wants no request until then
 }
 
 func newLeader(r Replica) *leader {
@@ -175,6 +176,9 @@ func (l *leader) poll(now time.Time) runner.Job {
 	settings, nextPoll := l.settings, now.Add(max(l.settings.Interval, gitsource.MinInterval))
 	return l.job(pollJob, func(ctx context.Context, store *clientv3.Client) (runner.Outcome, error) {
 		p, err := l.readHead(ctx, store, settings)
+		if p.notBefore.After(nextPoll) {
+			nextPoll = p.notBefore
+		}
 		return func() { l.polled, l.polls, l.nextPoll = &p, l.polls+1, nextPoll }, err
 	})
 }
@@ -190,7 +194,8 @@ func (r Replica) readHead(ctx context.Context, store *clientv3.Client, settings 
 	p.repository = remote.Repository{Settings: settings, Credential: credential}
 	p.head, err = r.Head(p.repository, ctx)
 	if err != nil {
-		return poll{failure: strings.ToValidUTF8(err.Error(), "\ufffd")}, nil // as the store returns it
+		failure := strings.ToValidUTF8(err.Error(), "\ufffd") // as the store returns it
+		return poll{failure: failure, notBefore: time.Now().Add(remote.RetryAfter(err))}, nil
 	}
 	p.secrets, err = following.SecretVersions(ctx, store)
 	return p, err
