@@ -21,6 +21,8 @@ func Parse(text string, now time.Time) (time.Time, error) {
 	}
 	p := &parser{rest: strings.ToLower(text), now: now, zone: now.Location()}
 	p.year, p.month, p.day = now.Date()
+	hasOnlySigns := strings.ContainsAny(text, "+-") && strings.Trim(text, "+- \t") == ""
+	p.hasDate = hasOnlySigns // they name today
 	for {
 		p.rest = strings.TrimLeft(p.rest, " \t\n,")
 		if p.rest == "" {

@@ -34,6 +34,12 @@ func TestRelative(t *testing.T) {
 	now := time.Date(2020, 6, 17, 13, 14, 15, 0, time.UTC)
 	for text, want := range map[string]string{
 		"":                "06-17 13:14",
+		"-":               "06-17 00:00",
+		"+ -":             "06-17 00:00",
+		"- tomorrow":      "06-18 13:14",
+		"12:00 -":         "06-17 12:00",
+		"- 1 day":         "06-16 13:14",
+		"-hour":           "error",
 		"now":             "06-17 13:14",
 		"yesterday":       "06-16 13:14",
 		"tomorrow 8:00":   "06-18 08:00",

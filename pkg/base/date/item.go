@@ -71,7 +71,7 @@ func (p *parser) offsetOfUTC() bool {
 	return ok
 }
 
-// signed reads "+2 days", or the zone that follows a time: "-0530", "+05:30".
+// signed reads "+2 days", or the zone that follows a time: "-0530", "+05:30". It skips a sign that stands alone.
 func (p *parser) signed() bool {
 	sign := 1
 	if p.rest[0] == '-' {
@@ -79,6 +79,11 @@ func (p *parser) signed() bool {
 	}
 	digits := strings.TrimLeft(p.rest[1:], " \t")
 	n, rest, ok := number(digits)
+	isAlone := rest == digits && (digits == "" || digits != p.rest[1:])
+	if isAlone {
+		p.rest = rest
+		return true
+	}
 	if !ok {
 		return false
 	}
