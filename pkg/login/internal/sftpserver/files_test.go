@@ -12,6 +12,7 @@ import (
 	"github.com/pkg/sftp"
 	"github.com/stretchr/testify/require"
 
+	"github.com/corebox-os/corebox/pkg/base/account"
 	"github.com/corebox-os/corebox/pkg/login/sshconfig/sftpoptions"
 )
 
@@ -117,6 +118,26 @@ func TestAHandleKeepsItsFileAfterARename(t *testing.T) {
 		require.NoError(t, err)
 		require.Equal(t, isSet, info.ModTime().Equal(time.Unix(6, 0)), name)
 	}
+}
+
+func TestADirectoryListsItsDotEntriesOnce(t *testing.T) {
+	dir := t.TempDir()
+	s := &server{handles: map[string]*handle{}, accounts: func() *account.Database { return &account.Database{} }}
+	_, err := s.opendir(request{path: dir})
+	require.NoError(t, err)
+	r := request{handle: s.handles["1"]}
+	listing, err := s.readdir(r)
+	require.NoError(t, err)
+	entries := decoder{rest: listing.body}
+	require.EqualValues(t, 2, entries.uint32())
+	for _, name := range []string{".", ".."} {
+		require.Equal(t, name, string(entries.bytes()))
+		require.Regexp(t, "^d", string(entries.bytes()))
+		entries.attributes()
+	}
+	_, err = s.readdir(r)
+	require.ErrorIs(t, err, io.EOF)
+	require.NoError(t, r.handle.Close())
 }
 
 func TestAMissingDirectoryDoesNotExpand(t *testing.T) {

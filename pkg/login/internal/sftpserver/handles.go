@@ -4,6 +4,7 @@ import (
 	"encoding/binary"
 	"errors"
 	"fmt"
+	"io"
 	"io/fs"
 	"os"
 	"slices"
@@ -20,8 +21,9 @@ import (
 
 type handle struct {
 	*os.File
-	id      string
-	appends bool
+	id        string
+	appends   bool
+	hasListed bool // a directory's first entries have been sent
 }
 
 func (h *handle) fd() int { return int(h.Fd()) }
@@ -106,6 +108,10 @@ func (s *server) readdir(r request) (response, error) {
 	var count uint32
 	for count == 0 {
 		names, err := r.handle.Readdirnames(batch)
+		if !r.handle.hasListed && (err == nil || err == io.EOF) {
+			names = append(r.handle.dots(), names...)
+			r.handle.hasListed = true
+		}
 		if len(names) == 0 {
 			return response{}, err // io.EOF at the end
 		}
@@ -122,6 +128,15 @@ func (s *server) readdir(r request) (response, error) {
 		}
 	}
 	return response{typeName, append(body{}.uint32(count), entries...)}, nil
+}
+
+// dots returns the entries that Readdirnames leaves out. Without them, some clients take an empty directory for an error.
+func (h *handle) dots() []string {
+	var info unix.Stat_t
+	if unix.Fstatat(h.fd(), "..", &info, 0) != nil { // the directory can be read, but not searched
+		return nil
+	}
+	return []string{".", ".."}
 }
 
 // longName is a line of ls -l, which some clients parse.
