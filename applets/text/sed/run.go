@@ -2,9 +2,10 @@ package sed
 
 import (
 	"bufio"
-	"bytes"
+	"cmp"
 	"fmt"
 	"io"
+	"math"
 	"os"
 	"path/filepath"
 	"strings"
@@ -122,24 +123,28 @@ func (r *run) replace(name string) (code int, quit bool, err error) {
 	if !info.Mode().IsRegular() {
 		return 0, false, fmt.Errorf("cannot edit %s in place: it is not a regular file", name)
 	}
-	var text bytes.Buffer
-	w := bufio.NewWriter(&text)
-	code, quit, err = r.machine.Run(once(func() (sed.Input, bool) { return sed.Input{Name: name, Reader: f}, true }), w)
-	if err != nil {
-		return 0, false, err
-	}
-	w.Flush()
-	if r.backup != "" {
-		if err := keep(name, r.backup); err != nil {
-			return 0, false, err
+	var editErr error // is not about the new file
+	err = atomicfile.Stream(name, info.Mode(), func(edited io.Writer) error {
+		w := bufio.NewWriterSize(edited, 64<<10)
+		code, quit, editErr = r.machine.Run(once(func() (sed.Input, bool) { return sed.Input{Name: name, Reader: f}, true }), w)
+		if editErr != nil {
+			return editErr
 		}
-	}
-	return code, quit, atomicfile.Write(name, text.Bytes(), info.Mode())
+		if err := w.Flush(); err != nil {
+			return err
+		}
+		if r.backup != "" {
+			editErr = keep(f, r.backup)
+		}
+		return editErr
+	})
+	return code, quit, cmp.Or(editErr, err)
 }
 
 // keep leaves the old content under another name: the suffix behind the file's, or, when
 // it has a *, the name in its place.
-func keep(name, suffix string) error {
+func keep(f *os.File, suffix string) error {
+	name := f.Name()
 	dir, base := filepath.Split(name)
 	old := base + suffix
 	if strings.Contains(suffix, "*") {
@@ -157,9 +162,8 @@ func keep(name, suffix string) error {
 	if os.Link(name, old) == nil {
 		return nil
 	}
-	data, err := os.ReadFile(name) // a file system without hard links, such as the ESP's
-	if err != nil {
-		return cli.Cannot("read", name, err)
-	}
-	return atomicfile.Write(old, data, 0o600)
+	return atomicfile.Stream(old, 0o600, func(w io.Writer) error { // a file system without hard links, such as the ESP's
+		_, err := io.Copy(w, io.NewSectionReader(f, 0, math.MaxInt64))
+		return err
+	})
 }

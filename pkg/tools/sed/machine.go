@@ -108,11 +108,15 @@ func (m *Machine) Run(next func() (Input, bool), w *bufio.Writer) (code int, qui
 // read takes the next line into the pattern space.
 func (m *Machine) read() bool {
 	text, ended, ok := m.in.line()
-	if ok {
-		m.space, m.ended, m.replaced = text, ended, false
-		m.line++
+	if !ok {
+		return false
 	}
-	return ok
+	if len(text) <= cap(m.space) { // G would have to grow a new buffer for each line
+		text = append(m.space[:0], text...)
+	}
+	m.space, m.ended, m.replaced = text, ended, false
+	m.line++
+	return true
 }
 
 func (m *Machine) last() bool { return !m.in.more() }
@@ -192,19 +196,20 @@ func (m *Machine) cycle() (do action, code int) {
 
 // next reads a line in the middle of a cycle, behind the pattern space or over it.
 func (m *Machine) next(join bool) {
-	before := m.space
 	if !join && !m.quiet {
 		m.print(m.space)
 	}
 	if err := m.flushLater(); err != nil {
 		m.err = err
 	}
-	replaced := m.replaced
-	m.read()
-	m.replaced = replaced
 	if join {
-		m.space = append(append(before, m.end), m.space...)
+		m.space = append(m.space, m.end)
+	} else {
+		m.space = m.space[:0]
 	}
+	text, ended, _ := m.in.line() // the caller has seen that there is one
+	m.space, m.ended = append(m.space, text...), ended
+	m.line++
 }
 
 // run runs a command that does not change which one follows.
@@ -226,11 +231,11 @@ func (m *Machine) run(c *command) {
 	case 'F':
 		m.out.write([]byte(m.in.name), '\n', true)
 	case 'g':
-		m.space, m.ended = bytes.Clone(m.hold), m.held
+		m.space, m.ended = append(m.space[:0], m.hold...), m.held
 	case 'G':
 		m.space, m.ended = append(append(m.space, m.end), m.hold...), m.held
 	case 'h':
-		m.hold, m.held = bytes.Clone(m.space), m.ended
+		m.hold, m.held = append(m.hold[:0], m.space...), m.ended
 	case 'H':
 		m.hold, m.held = append(append(m.hold, m.end), m.space...), m.ended
 	case 'x':
@@ -255,7 +260,7 @@ func (m *Machine) run(c *command) {
 	case 'y':
 		m.space = transliterated(m.space, c.letters)
 	case 'z':
-		m.space = nil
+		m.space = m.space[:0]
 	}
 }
 
