@@ -65,10 +65,29 @@ func (m *mark) countOf(s string) int {
 	return 0
 }
 
+// Count returns the number of characters, and is fast for ASCII.
+func Count(s string) int {
+	if isASCII(s) {
+		return len(s)
+	}
+	return utf8.RuneCountInString(s)
+}
+
+func isASCII(s string) bool {
+	var bits byte
+	for ; len(s) >= 8; s = s[8:] {
+		bits |= s[0] | s[1] | s[2] | s[3] | s[4] | s[5] | s[6] | s[7]
+	}
+	for i := range len(s) {
+		bits |= s[i]
+	}
+	return bits < utf8.RuneSelf
+}
+
 // Count returns the number of characters.
 func (c *Cursor) Count(s string) int {
 	if len(s) < minSize {
-		return utf8.RuneCountInString(s)
+		return Count(s)
 	}
 	m := c.on(s)
 	c.count(m)
@@ -88,6 +107,8 @@ func (c *Cursor) Slice(s string, index, count int) string {
 	m := &mark{text: s}
 	if len(s) >= minSize {
 		m = c.on(s)
+	} else if isASCII(s) {
+		m.count = len(s)
 	}
 	if isFar := max(index-m.index, m.index-index) > max(minSize, len(s)/16); isFar {
 		c.count(m)

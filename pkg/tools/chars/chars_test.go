@@ -17,6 +17,7 @@ func TestSameAsSplitting(t *testing.T) {
 		}
 		texts = append(texts, text.String(), text.String()[:text.Len()/2])
 	}
+	texts = append(texts, "only ASCII in this text", "ASCII, and then é", "é and then ASCII")
 	var c Cursor
 	for range 200 {
 		text := texts[random.IntN(len(texts))]

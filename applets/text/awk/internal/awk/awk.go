@@ -31,11 +31,12 @@ type Machine struct {
 
 	globals                                              map[string]*cell
 	nf, nr, fnr, fs, ofs, rs, ors, subsep, convfmt, ofmt *cell
+	rstart, rlength                                      *cell
 	locals                                               []*cell
 	stack                                                []*cell // the locals of all calls, which later calls reuse
 	stackTop                                             int
 	result                                               value // of return
-	depth, line, serial, exitCode                        int
+	depth, line, exitCode                                int
 
 	record          record
 	stdin, current  *stream
@@ -43,6 +44,7 @@ type Machine struct {
 	hadInput        bool
 	inputs, outputs map[string]*stream
 	regexps         map[string]*posixre.Regexp
+	matches         []int // of the last search, whose memory the next one takes
 	joiner          concat.Joiner
 	cursor          chars.Cursor
 	seed            float64
@@ -88,6 +90,7 @@ func Parse(source string) (*Machine, error) {
 	m.fs, m.ofs = define("FS", text(" ")), define("OFS", text(" "))
 	m.rs, m.ors, m.subsep = define("RS", text("\n")), define("ORS", text("\n")), define("SUBSEP", text("\034"))
 	m.convfmt, m.ofmt = define("CONVFMT", text(defaultFormat)), define("OFMT", text(defaultFormat))
+	m.rstart, m.rlength = m.global("RSTART"), m.global("RLENGTH")
 	p := parser{m: m, rest: strings.ReplaceAll(strings.TrimPrefix(source, "\uFEFF"), "\r\n", "\n"), line: 1}
 	return m, catch[failure](p.program).error
 }
@@ -112,12 +115,12 @@ func (m *Machine) assign(argument string) bool {
 func (m *Machine) Run(assignments, operands, environ []string) (int, error) {
 	m.stdin = m.reader(m.In, func() error { return nil })
 	for i, operand := range append([]string{"awk"}, operands...) {
-		m.element(m.global("ARGV").elements("ARGV"), strconv.Itoa(i)).value = input(operand)
+		*m.global("ARGV").elements("ARGV").element(strconv.Itoa(i)) = input(operand)
 	}
 	m.global("ARGC").value = integer(len(operands) + 1)
 	for _, pair := range environ {
 		name, v, _ := strings.Cut(pair, "=")
-		m.element(m.global("ENVIRON").elements("ENVIRON"), name).value = input(v)
+		*m.global("ENVIRON").elements("ENVIRON").element(name) = input(v)
 	}
 	err := catch[failure](func() {
 		for _, a := range assignments {

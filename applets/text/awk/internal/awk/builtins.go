@@ -2,13 +2,13 @@ package awk
 
 import (
 	"math"
-	"strconv"
 	"strings"
 	"sync"
 	"time"
 	"unicode/utf8"
 
 	"github.com/corebox-os/corebox/pkg/base/posixre"
+	"github.com/corebox-os/corebox/pkg/tools/chars"
 )
 
 type builtin struct {
@@ -79,7 +79,7 @@ func (m *Machine) length(args []*node) value {
 	case len(args) == 0:
 		return integer(m.cursor.Count(m.field(0).s))
 	case args[0].op == tName && m.variable(args[0]).array != nil:
-		return integer(len(m.array(args[0]).cells))
+		return integer(m.array(args[0]).length())
 	}
 	return integer(m.cursor.Count(m.text(args[0])))
 }
@@ -101,11 +101,10 @@ func (m *Machine) substr(args []*node) value {
 
 func (m *Machine) match(args []*node) value {
 	s, start, length := m.text(args[0]), 0, -1
-	if found := m.pattern(args[1]).Spans(posixre.Bytes(s), 1); found != nil {
-		at := found[0]
-		start, length = utf8.RuneCountInString(s[:at[0]])+1, utf8.RuneCountInString(s[at[0]:at[1]])
+	if at, _ := m.search(m.pattern(args[1]), s, 1); len(at) > 0 {
+		start, length = chars.Count(s[:at[0]])+1, chars.Count(s[at[0]:at[1]])
 	}
-	m.global("RSTART").value, m.global("RLENGTH").value = integer(start), integer(length)
+	m.rstart.value, m.rlength.value = integer(start), integer(length)
 	return integer(start)
 }
 
@@ -120,14 +119,14 @@ func (m *Machine) split(args []*node) value {
 		}
 	}
 	array.empty()
-	for i, field := range m.appendFields(nil, s, fs, re) {
-		m.element(array, strconv.Itoa(i+1)).value = field
-	}
-	return integer(len(array.cells))
+	array.pieces = m.appendFields(array.pieces, s, fs, re)
+	return integer(len(array.pieces))
 }
 
 func (m *Machine) sprintf(args []*node) value {
-	return text(sprintf(m.text(args[0]), m.values(args[1:]), m.convfmt.s))
+	var few [8]value
+	var short [128]byte
+	return text(string(appendFormat(short[:0], m.text(args[0]), m.appendValues(few[:0], args[1:]), m.convfmt.s)))
 }
 
 func (m *Machine) substitute(args []*node, limit int) value {
@@ -163,11 +162,11 @@ func changeCase(s string, change func(string) string) value {
 	if utf8.ValidString(s) {
 		return text(change(s))
 	}
-	chars := strings.Split(s, "")
-	for i, c := range chars {
+	parts := strings.Split(s, "")
+	for i, c := range parts {
 		if utf8.ValidString(c) {
-			chars[i] = change(c)
+			parts[i] = change(c)
 		}
 	}
-	return text(strings.Join(chars, ""))
+	return text(strings.Join(parts, ""))
 }

@@ -12,9 +12,12 @@ func (m *Machine) string(v value) string { return v.format(m.convfmt.s) }
 func (m *Machine) text(n *node) string   { return m.string(m.eval(n)) }
 
 func (m *Machine) values(list []*node) []value {
-	values := make([]value, len(list))
-	for i, n := range list {
-		values[i] = m.eval(n)
+	return m.appendValues(make([]value, 0, len(list)), list)
+}
+
+func (m *Machine) appendValues(values []value, list []*node) []value {
+	for _, n := range list {
+		values = append(values, m.eval(n))
 	}
 	return values
 }
@@ -124,7 +127,7 @@ func (m *Machine) evalOther(n *node) value {
 		return boolean(!m.test(a[0]))
 	case "in":
 		array, key := m.array(a[0]), m.key(a[1:])
-		return boolean(array.cells[key] != nil)
+		return boolean(array.find(key) != nil)
 	case "~", "!~":
 		s := m.text(a[0])
 		return boolean(m.pattern(a[1]).Match(posixre.Bytes(s)) == (n.op == "~"))
@@ -227,7 +230,7 @@ func (m *Machine) place(n *node) place {
 func (m *Machine) load(p place) value {
 	switch {
 	case p.array != nil:
-		return m.element(p.array, p.key).value
+		return *p.array.element(p.key)
 	case p.cell == nil:
 		return m.field(p.field)
 	case p.cell == m.nf:
@@ -239,7 +242,7 @@ func (m *Machine) load(p place) value {
 func (m *Machine) store(p place, v value) {
 	switch {
 	case p.array != nil:
-		m.element(p.array, p.key).value = v
+		*p.array.element(p.key) = v
 	case p.cell == nil:
 		m.setField(p.field, v)
 	case p.cell == m.nf:
@@ -254,6 +257,13 @@ func (m *Machine) pattern(n *node) *posixre.Regexp {
 		return n.re
 	}
 	return m.compiled(m.text(n))
+}
+
+// search returns the first matches, or all for a negative limit. They are valid until the next search.
+// Each has size numbers, which begin with its start and its end.
+func (m *Machine) search(re *posixre.Regexp, s string, limit int) (matches []int, size int) {
+	m.matches, size = re.AppendAll(m.matches[:0], posixre.Bytes(s), limit, false)
+	return m.matches, size
 }
 
 func (m *Machine) compiled(source string) *posixre.Regexp {

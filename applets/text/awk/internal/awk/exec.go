@@ -2,7 +2,6 @@ package awk
 
 import (
 	"errors"
-	"slices"
 	"syscall"
 )
 
@@ -67,7 +66,7 @@ func (m *Machine) exec(n *node) flow {
 			m.array(n.args[0]).empty()
 		} else {
 			array, key := m.array(n.args[0]), m.key(n.args[1:])
-			delete(array.cells, key)
+			array.delete(key)
 		}
 	case "print", "printf":
 		m.print(n)
@@ -92,17 +91,7 @@ func (m *Machine) loop(n *node) flow {
 }
 
 func (m *Machine) forIn(n *node) flow {
-	array := m.array(n.args[0]).cells
-	type element struct {
-		key    string
-		serial int
-	}
-	elements := make([]element, 0, len(array))
-	for key, c := range array {
-		elements = append(elements, element{key, c.serial})
-	}
-	slices.SortFunc(elements, func(a, b element) int { return a.serial - b.serial })
-	for _, e := range elements {
+	for _, e := range m.array(n.args[0]).entries() {
 		m.store(m.place(n.args[1]), text(e.key))
 		if f := m.exec(n.args[2]); f == breaking {
 			break
@@ -150,19 +139,26 @@ func (m *Machine) call(n *node) value {
 
 func (m *Machine) print(n *node) {
 	var line string
+	var few [8]value
+	var operands []value // of printf, whose format is line
 	switch args := n.args[1:]; {
 	case n.op == "printf":
-		line = m.sprintf(args).s
+		line, operands = m.text(args[0]), m.appendValues(few[:0], args[1:])
 	case len(args) == 0:
 		line = m.field(0).s + m.string(m.ors.value)
 	default:
-		line = m.join(m.values(args), m.ofs, m.ofmt) + m.string(m.ors.value)
+		line = m.join(m.appendValues(few[:0], args), m.ofs, m.ofmt) + m.string(m.ors.value)
 	}
 	out := m.Out
 	if n.args[0] != nil {
 		out = m.output(n.text, m.text(n.args[0]))
 	}
-	_, err := out.WriteString(line)
+	var err error
+	if n.op == "printf" {
+		_, err = out.Write(appendFormat(out.AvailableBuffer(), line, operands, m.convfmt.s))
+	} else {
+		_, err = out.WriteString(line)
+	}
 	if out == m.Out || !errors.Is(err, syscall.EPIPE) { // a command need not read everything
 		check(err)
 	}

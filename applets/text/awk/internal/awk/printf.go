@@ -3,7 +3,10 @@ package awk
 import (
 	"fmt"
 	"math"
+	"slices"
+	"strconv"
 	"strings"
+	"unicode/utf8"
 )
 
 const (
@@ -11,8 +14,8 @@ const (
 	maxWidth      = 1e6 // of package fmt
 )
 
-// sprintf formats as C does. convfmt is for numbers that %s prints.
-func sprintf(format string, args []value, convfmt string) string {
+// appendFormat formats as C's printf does. convfmt is for numbers that %s prints.
+func appendFormat(out []byte, format string, args []value, convfmt string) []byte {
 	next := func() value {
 		if len(args) == 0 {
 			panic(failf("printf has too few arguments"))
@@ -21,44 +24,53 @@ func sprintf(format string, args []value, convfmt string) string {
 		args = args[1:]
 		return v
 	}
-	span := func(set string) string {
-		taken := format[:len(format)-len(strings.TrimLeft(format, set))]
-		format = format[len(taken):]
+	span := func(isIn func(byte) bool) string {
+		size := 0
+		for size < len(format) && isIn(format[size]) {
+			size++
+		}
+		taken := format[:size]
+		format = format[size:]
 		return taken
 	}
 	count := func() int {
-		v := text(span("0123456789"))
-		if span("*") != "" {
-			v = next()
+		var n float64
+		n, format = cutDigits(format)
+		if span(func(b byte) bool { return b == '*' }) != "" {
+			n = next().number()
 		}
-		if math.Abs(v.number()) > maxWidth {
+		if math.Abs(n) > maxWidth {
 			panic(failf("a width or precision exceeds %d", int(maxWidth)))
 		}
-		return v.integer()
+		return number(n).integer()
 	}
-	var out strings.Builder
 	for {
-		plain, rest, found := strings.Cut(format, "%")
-		if out.WriteString(plain); !found {
-			return out.String()
+		out = append(out, span(func(b byte) bool { return b != '%' })...)
+		if format == "" {
+			return out
 		}
-		format = rest
-		c := conversion{flags: strings.ReplaceAll(span("-+ #0'"), "'", ""), width: count(), precision: -1}
-		if span(".") != "" {
+		format = format[1:]
+		rest := format
+		c := conversion{flags: span(isFlag), width: count(), precision: -1}
+		if span(func(b byte) bool { return b == '.' }) != "" {
 			c.precision = count()
 		}
-		switch span("hlL"); {
+		switch span(func(b byte) bool { return b == 'h' || b == 'l' || b == 'L' }); {
 		case strings.HasPrefix(format, "%"):
-			out.WriteByte('%')
+			out = append(out, '%')
 			format = format[1:]
-		case strings.IndexAny(format, "cdiouxXeEfFgGs") == 0:
-			out.WriteString(c.apply(format[:1], next(), convfmt))
+		case format != "" && strings.IndexByte("cdiouxXeEfFgGs", format[0]) >= 0:
+			out = c.append(out, format[:1], next(), convfmt)
 			format = format[1:]
 		default: // no conversion, as in "100%\n"
-			out.WriteByte('%')
+			out = append(out, '%')
 			format = rest
 		}
 	}
+}
+
+func isFlag(b byte) bool {
+	return b == '-' || b == '+' || b == ' ' || b == '#' || b == '0' || b == '\''
 }
 
 type conversion struct {
@@ -66,7 +78,44 @@ type conversion struct {
 	width, precision int // a negative precision is none
 }
 
+// append does the usual conversions of a report itself, because package fmt takes several times as long.
+func (c conversion) append(out []byte, verb string, v value, convfmt string) []byte {
+	start := len(out)
+	isPlain := (c.flags == "" || c.flags == "-") && c.width >= 0
+	switch {
+	case isPlain && verb == "s" && c.precision < 0:
+		out = append(out, v.format(convfmt)...)
+	case isPlain && verb == "d" && c.precision < 0 && math.Abs(v.number()) < 1<<63:
+		out = strconv.AppendInt(out, int64(v.number()), 10)
+	case isPlain && verb == "f" && c.precision >= 0 && math.Abs(v.number()) < 1<<63:
+		out = strconv.AppendFloat(out, v.number(), 'f', c.precision, 64)
+	default:
+		return append(out, c.apply(verb, v, convfmt)...)
+	}
+	return c.pad(out, start)
+}
+
+// pad widens the text that begins at start.
+func (c conversion) pad(out []byte, start int) []byte {
+	if c.width == 0 {
+		return out
+	}
+	end := len(out)
+	missing := max(c.width-utf8.RuneCount(out[start:]), 0)
+	out = slices.Grow(out, missing)[:end+missing]
+	blanksAt := end
+	if c.flags != "-" {
+		copy(out[start+missing:], out[start:end])
+		blanksAt = start
+	}
+	for i := range missing {
+		out[blanksAt+i] = ' '
+	}
+	return out
+}
+
 func (c conversion) print(verb string, operand any) string {
+	c.flags = strings.ReplaceAll(c.flags, "'", "")
 	if verb == "s" {
 		c.flags = strings.ReplaceAll(c.flags, "0", "")
 	}

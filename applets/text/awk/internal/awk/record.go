@@ -49,9 +49,10 @@ func (m *Machine) appendFields(fields []value, s, fs string, re *posixre.Regexp)
 	case s == "":
 	case re != nil:
 		from := 0
-		for _, match := range re.Spans(posixre.Bytes(s), -1) {
-			if match[0] < match[1] {
-				fields, from = append(fields, input(s[from:match[0]])), match[1]
+		matches, size := m.search(re, s, -1)
+		for i := 0; i < len(matches); i += size {
+			if start, end := matches[i], matches[i+1]; start < end {
+				fields, from = append(fields, input(s[from:start])), end
 			}
 		}
 		fields = append(fields, input(s[from:]))

@@ -101,8 +101,8 @@ func (m *Machine) nextFile() bool {
 	name := ""
 	for name == "" && m.operand+1 < m.global("ARGC").integer() {
 		m.operand++
-		if c := m.global("ARGV").array.cells[strconv.Itoa(m.operand)]; c != nil && !m.assign(m.string(c.value)) {
-			name = m.string(c.value)
+		if v := m.global("ARGV").array.find(strconv.Itoa(m.operand)); v != nil && !m.assign(m.string(*v)) {
+			name = m.string(*v)
 		}
 	}
 	if name == "" && m.hadInput {

@@ -75,9 +75,21 @@ func (v value) number() float64 {
 }
 
 func parseNumber(s string) float64 {
+	const exactDigits = 15
+	if whole, rest := cutDigits(s); rest == "" && len(s) <= exactDigits {
+		return whole
+	}
 	s = strings.TrimLeft(s, blanks)
 	n, _ := strconv.ParseFloat(cmp.Or(s[:numberSize(s)], "0"), 64) // too large is infinite
 	return n
+}
+
+// cutDigits returns the value of the digits that s begins with, and what follows them.
+func cutDigits(s string) (n float64, rest string) {
+	for s != "" && isDigit(s[0]) {
+		n, s = n*10+float64(s[0]-'0'), s[1:]
+	}
+	return n, s
 }
 
 // integer truncates, to a range in which sums do not overflow.
@@ -111,7 +123,7 @@ func (v value) format(layout string) string {
 	case v.n == math.Trunc(v.n) && math.Abs(v.n) < 1<<63:
 		return strconv.FormatInt(int64(v.n), 10)
 	}
-	return sprintf(layout, []value{v}, defaultFormat)
+	return string(appendFormat(nil, layout, []value{v}, defaultFormat))
 }
 
 // A cell is a variable or an element of an array.
@@ -120,21 +132,6 @@ type cell struct {
 	array  *table
 	origin *cell // the caller's unset variable, which becomes an array if this parameter does
 	serial int   // orders the elements of an array
-}
-
-// A table is an array.
-type table struct {
-	cells map[string]*cell
-	peak  int // the most elements that cells has had
-}
-
-// empty drops a map that has been large, because clearing it would take as long at each later call.
-func (t *table) empty() {
-	const small = 256
-	if t.peak > small {
-		*t = table{}
-	}
-	clear(t.cells)
 }
 
 func (c *cell) elements(name string) *table {
@@ -148,18 +145,4 @@ func (c *cell) elements(name string) *table {
 		c.array = &table{}
 	}
 	return c.array
-}
-
-func (m *Machine) element(array *table, key string) *cell {
-	c := array.cells[key]
-	if c == nil {
-		if array.cells == nil {
-			array.cells = map[string]*cell{}
-		}
-		m.serial++
-		c = &cell{serial: m.serial}
-		array.cells[strings.Clone(key)] = c // or a field would keep its whole record
-		array.peak = max(array.peak, len(array.cells))
-	}
-	return c
 }
