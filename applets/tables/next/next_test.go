@@ -14,3 +14,8 @@ func TestSameAsDebian(t *testing.T) {
 	clitest.SameAsLocked(t, clitest.Files(t, "../..", Table, "same.txt"))
 }
 func TestEveryApplet(t *testing.T) { clitest.EveryApplet(t, "../..", Table) }
+
+func TestLongInputIsNotHeld(t *testing.T) {
+	clitest.Streams(t, Table, 0, "grep word text", "grep -cv word zeros", "shuf -n 3 text", "shuf -n 3")
+	clitest.Streams(t, Table, 1, "awk {n+=NF} text", "sed s/word/text/ text", "sed -n 1h;G;g;h text", "sed -i.old s/word/text/ text")
+}

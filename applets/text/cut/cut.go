@@ -68,14 +68,7 @@ func Main(c *cli.Call) error {
 		opts.end = 0
 	}
 	if opts.fields && opts.delimiter == string(opts.end) { // the lines are the fields
-		return c.EachInput(files, func(_ string, r io.Reader) error {
-			text, err := io.ReadAll(r)
-			if err != nil || len(text) == 0 {
-				return err
-			}
-			opts.cut(c, &progress{}, bytes.TrimSuffix(text, []byte{opts.end}))
-			return c.Out.WriteByte(opts.end)
-		})
+		return c.EachInput(files, func(_ string, r io.Reader) error { return opts.cutLines(c, r) })
 	}
 	var at progress
 	return c.EachInput(files, func(_ string, r io.Reader) error {
@@ -90,6 +83,24 @@ func Main(c *cli.Call) error {
 			return nil
 		})
 	})
+}
+
+// cutLines takes the whole input for one line, whose fields are its lines.
+func (o *options) cutLines(c *cli.Call, r io.Reader) error {
+	var at progress
+	end, hasEnded := []byte{o.end}, false
+	err := stream.Pieces(c.Live(r), o.end, func(piece []byte, _ bool) error {
+		if hasEnded { // an end is a delimiter only if something follows
+			o.cut(c, &at, end)
+		}
+		piece, hasEnded = bytes.CutSuffix(piece, end)
+		o.cut(c, &at, piece)
+		return nil
+	})
+	if err != nil || at.position == 0 {
+		return err
+	}
+	return c.Out.WriteByte(o.end)
 }
 
 // progress is how far a line has been cut.

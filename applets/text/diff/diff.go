@@ -3,12 +3,10 @@ package diff
 
 import (
 	"bytes"
+	"cmp"
 	"fmt"
-	"io"
-	"os"
 	"slices"
 	"strings"
-	"time"
 
 	"github.com/corebox-os/corebox/pkg/base/cli"
 	"github.com/corebox-os/corebox/pkg/base/lists"
@@ -39,6 +37,7 @@ type run struct {
 	options   []string // as they were typed, for the titles of -r
 	differs   bool
 	trouble   bool
+	blocks    [2][blockSize]byte // one for each side, for all pairs of files
 }
 
 // Main prints the lines in which files differ.
@@ -87,60 +86,71 @@ func (r *run) fail(err error) {
 	r.call.Warn(err)
 }
 
-// A file is one side of a comparison.
-type file struct {
-	name string
-	time time.Time
-	text []byte
-}
-
-func (r *run) read(name string) (file, bool) {
-	if name == "-" {
-		text, err := io.ReadAll(r.call.In)
-		if err != nil {
-			r.fail(cli.Cannot("read", "standard input", err))
-		}
-		return file{name, time.Now(), text}, err == nil
-	}
-	info, err := os.Stat(name)
-	if os.IsNotExist(err) && r.absent {
-		return file{name: name, time: time.Unix(0, 0)}, true
-	}
-	var text []byte
-	if err == nil {
-		text, err = os.ReadFile(name)
-	}
-	if err != nil {
-		r.fail(cli.Cannot("read", name, err))
-		return file{}, false
-	}
-	return file{name, info.ModTime(), text}, true
-}
-
 // files compares two files; with title, their names stand above the differences.
 func (r *run) files(from, to string, title bool) {
-	a, okA := r.read(from)
-	b, okB := a, okA
-	if to != from { // standard input can be read only once
-		b, okB = r.read(to)
+	a, errA := r.open(from, r.blocks[0][:])
+	if errA != nil {
+		r.fail(errA)
+	} else {
+		defer a.close()
 	}
-	if !okA || !okB {
-		return
-	}
-	w := r.call.Out
-	if bytes.Equal(a.text, b.text) {
-		r.identical(from, to)
-		return
-	}
-	if !r.text && (bytes.IndexByte(a.text, 0) >= 0 || bytes.IndexByte(b.text, 0) >= 0) {
-		r.differs = true
-		if r.brief {
-			fmt.Fprintf(w, "Files %s and %s differ\n", from, to)
-		} else {
-			fmt.Fprintf(w, "Binary files %s and %s differ\n", from, to)
+	if to == from { // standard input can be read only once
+		if errA == nil {
+			r.identical(from, to)
 		}
 		return
 	}
+	b, err := r.open(to, r.blocks[1][:])
+	if err != nil {
+		r.fail(err)
+		return
+	}
+	defer b.close()
+	if errA != nil {
+		return
+	}
+	if err := r.compare(a, b, title); err != nil {
+		r.fail(err)
+	}
+}
+
+// compare reads the files into memory only if it needs their lines.
+func (r *run) compare(a, b *file, title bool) error {
+	ignoresSome := r.fold || r.stripCR || r.allBlanks || r.blanks || r.lines
+	needsLines := (!r.brief || ignoresSome) && !r.isBinary(a, b)
+	if needsLines {
+		if err := cmp.Or(a.readRest(), b.readRest()); err != nil {
+			return err
+		}
+	}
+	isSame, err := haveSameBytes(a, b)
+	switch {
+	case err != nil:
+		return err
+	case isSame:
+		r.identical(a.name, b.name)
+	case needsLines && !r.isBinary(a, b):
+		r.compareLines(a, b, title)
+	case r.brief:
+		r.differ("Files", a, b)
+	default:
+		r.differ("Binary files", a, b)
+	}
+	return nil
+}
+
+// isBinary judges by the part of the files that is in memory.
+func (r *run) isBinary(a, b *file) bool {
+	return !r.text && (bytes.IndexByte(a.text, 0) >= 0 || bytes.IndexByte(b.text, 0) >= 0)
+}
+
+func (r *run) differ(what string, a, b *file) {
+	r.differs = true
+	fmt.Fprintf(r.call.Out, "%s %s and %s differ\n", what, a.name, b.name)
+}
+
+func (r *run) compareLines(a, b *file, title bool) {
+	w, from, to := r.call.Out, a.name, b.name
 	if r.stripCR {
 		a.text = bytes.ReplaceAll(a.text, []byte("\r\n"), []byte("\n"))
 		b.text = bytes.ReplaceAll(b.text, []byte("\r\n"), []byte("\n"))
@@ -154,11 +164,11 @@ func (r *run) files(from, to string, title bool) {
 		r.identical(from, to)
 		return
 	}
-	r.differs = true
 	if r.brief {
-		fmt.Fprintf(w, "Files %s and %s differ\n", from, to)
+		r.differ("Files", a, b)
 		return
 	}
+	r.differs = true
 	if title {
 		fmt.Fprintf(w, "diff %s\n", strings.Join(append(slices.Clone(r.options), r.title(0, from), r.title(1, to)), " "))
 	}
@@ -176,7 +186,7 @@ func (r *run) identical(from, to string) {
 	}
 }
 
-func (r *run) label(side int, f file) string {
+func (r *run) label(side int, f *file) string {
 	return r.title(side, f.name+"\t"+strftime.Format("%Y-%m-%d %H:%M:%S.%N %z", f.time))
 }
 

@@ -45,7 +45,21 @@ func Main(c *cli.Call) error {
 	title := Titles(c, verbose || len(files) > 1 && !quiet)
 	return c.EachInput(files, func(name string, r io.Reader) error {
 		title(name)
+		var rest *io.SectionReader
+		if butLast {
+			rest = stream.Rest(r)
+		}
 		switch {
+		case rest != nil && bytes:
+			_, err := io.CopyN(c.Out, r, rest.Size()-int64(min(n, uint64(rest.Size()))))
+			return err
+		case rest != nil:
+			length, err := stream.LastLines(rest, n, end)
+			if err != nil {
+				return err
+			}
+			_, err = io.CopyN(c.Out, r, length)
+			return err
 		case bytes && butLast:
 			return allButLast(c, r, int(n))
 		case bytes:

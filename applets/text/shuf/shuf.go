@@ -3,6 +3,7 @@ package shuf
 
 import (
 	"bufio"
+	"bytes"
 	"cmp"
 	"errors"
 	"fmt"
@@ -43,7 +44,7 @@ func Main(c *cli.Call) error {
 	if err != nil {
 		return err
 	}
-	d, err := s.read(c.In, operands)
+	d, err := s.read(c, operands)
 	if err != nil {
 		return err
 	}
@@ -69,8 +70,7 @@ func (s options) end() string {
 	return "\n"
 }
 
-func (s options) read(in io.Reader, operands []string) (_ deck, err error) {
-	var text []byte
+func (s options) read(c *cli.Call, operands []string) (deck, error) {
 	switch {
 	case s.span != "" && (s.echo || len(operands) > 0):
 		return deck{}, cli.Usagef("cannot combine -i with -e or a file")
@@ -81,17 +81,34 @@ func (s options) read(in io.Reader, operands []string) (_ deck, err error) {
 	case len(operands) > 1:
 		return deck{}, cli.Usagef("expected at most one file")
 	case len(operands) == 0 || operands[0] == "-":
-		text, err = io.ReadAll(in)
-	default:
-		text, err = os.ReadFile(operands[0])
+		return s.sample(c, "standard input", c.In)
 	}
+	file, err := os.Open(operands[0])
 	if err != nil {
-		return deck{}, cli.Cannot("read", append(operands, "standard input")[0], err)
+		return deck{}, cli.Cannot("read", operands[0], err)
 	}
-	if len(text) == 0 {
-		return deck{}, nil
+	defer func() { _ = file.Close() }() // it was only read
+	return s.sample(c, operands[0], file)
+}
+
+// sample keeps only as many lines as will be printed, and each with the same probability (reservoir sampling).
+func (s options) sample(c *cli.Call, name string, in io.Reader) (deck, error) {
+	var lines []string
+	var seen uint64
+	err := c.Lines(in, s.end()[0], func(line []byte) error {
+		line = bytes.TrimSuffix(line, []byte(s.end()))
+		seen++
+		if s.repeat || seen <= s.count {
+			lines = append(lines, string(line))
+		} else if position := rand.Uint64N(seen); position < s.count {
+			lines[position] = string(line)
+		}
+		return nil
+	})
+	if err != nil {
+		return deck{}, cli.Cannot("read", name, err)
 	}
-	return deckOf(strings.Split(strings.TrimSuffix(string(text), s.end()), s.end())), nil
+	return deckOf(lines), nil
 }
 
 func deckOf(lines []string) deck {

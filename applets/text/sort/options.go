@@ -13,7 +13,7 @@ import (
 func readOptions(c *cli.Call) (*options, []string, error) {
 	opts := &options{end: '\n', order: order.Order{Separator: -1}}
 	rules := &opts.order.Rules
-	var merge, zero bool
+	var zero bool
 	o := c.Options("[FILE...]", "du -sh * | sort -h\nsort -t: -k3,3n /etc/passwd")
 	for _, rule := range []struct {
 		letter     rune
@@ -53,7 +53,7 @@ func readOptions(c *cli.Call) (*options, []string, error) {
 	o.Func(func(string) error { return check("") }, 'c', "", "", "only check whether the input is sorted")
 	o.Func(func(string) error { return check("quiet") }, 'C', "", "", "like -c, without output")
 	o.Func(check, 0, "check", "[quiet]", "the same as -c or -C")
-	o.Flag(&merge, 'm', "merge", "merge files that are already sorted")
+	o.Flag(&opts.merge, 'm', "merge", "merge files that are already sorted")
 	o.Value(&opts.output, 'o', "output", "FILE", "write to FILE, which may be an input file")
 	o.Func(func(text string) error {
 		limit, err := parseMemory(text)

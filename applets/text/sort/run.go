@@ -2,15 +2,13 @@ package sort
 
 import (
 	"bufio"
-	"errors"
 	"fmt"
 	"io"
-	"io/fs"
 	"math"
 	"os"
 	"path/filepath"
-	"syscall"
 
+	"github.com/corebox-os/corebox/applets/internal/stream"
 	"github.com/corebox-os/corebox/pkg/base/cli"
 )
 
@@ -22,29 +20,15 @@ type run struct {
 
 // newRun takes the directories of -T in rotation; number counts the runs.
 func newRun(dirs []string, number, level int) (*run, error) {
-	dir := os.Getenv("TMPDIR")
+	dir := ""
 	if len(dirs) > 0 {
 		dir = dirs[number%len(dirs)]
 	}
-	isDefault := dir == ""
-	if isDefault {
-		dir = "/var/tmp" // a node's /tmp is in memory
-	}
-	file, err := os.CreateTemp(dir, "sort")
-	isUnusable := errors.Is(err, fs.ErrNotExist) || errors.Is(err, fs.ErrPermission) || errors.Is(err, syscall.EROFS)
-	if isDefault && isUnusable {
-		dir = "/tmp"
-		file, err = os.CreateTemp(dir, "sort")
-	}
+	file, dir, err := stream.TempFile(dir)
 	if err != nil {
 		return nil, tempError("create", dir, err)
 	}
-	r := &run{file, level}
-	if err := os.Remove(file.Name()); err != nil {
-		r.close()
-		return nil, r.cannot("unlink", err)
-	}
-	return r, nil
+	return &run{file, level}, nil
 }
 
 func tempError(verb, dir string, err error) error {
@@ -68,7 +52,11 @@ func (r *run) fill(write func(*bufio.Writer) error) error {
 
 // lines returns a source for order.Merge.
 func (r *run) lines(end byte) func() ([]byte, error) {
-	in := bufio.NewReaderSize(io.NewSectionReader(r.file, 0, math.MaxInt64), blockSize)
+	return linesOf(io.NewSectionReader(r.file, 0, math.MaxInt64), end, func(err error) error { return r.cannot("read", err) })
+}
+
+func linesOf(r io.Reader, end byte, explain func(error) error) func() ([]byte, error) {
+	in := bufio.NewReaderSize(r, blockSize)
 	var long []byte
 	return func() ([]byte, error) {
 		line, err := in.ReadSlice(end)
@@ -83,8 +71,11 @@ func (r *run) lines(end byte) func() ([]byte, error) {
 		if err == io.EOF && len(line) == 0 {
 			return nil, io.EOF
 		}
+		if err == io.EOF { // the last line has no end
+			return line, nil
+		}
 		if err != nil {
-			return nil, r.cannot("read", err)
+			return nil, explain(err)
 		}
 		return line[:len(line)-1], nil
 	}

@@ -2,9 +2,12 @@
 package sort
 
 import (
+	"bufio"
 	"bytes"
 	"fmt"
 	"io"
+	"os"
+	"slices"
 
 	"github.com/corebox-os/corebox/applets/text/sort/internal/order"
 	"github.com/corebox-os/corebox/pkg/base/cli"
@@ -18,6 +21,7 @@ type options struct {
 	unique bool
 	stable bool
 	check  bool
+	merge  bool
 	silent bool
 	output string
 	end    byte
@@ -36,6 +40,10 @@ func Main(c *cli.Call) error {
 	if opts.check {
 		return opts.checkOrder(c, files)
 	}
+	// A sorter reads all before it writes, which -o needs, and keeps few files open.
+	if opts.merge && opts.output == "" && len(files) <= maxMerged {
+		return opts.mergeFiles(c, files)
+	}
 	s := &sorter{options: opts}
 	defer s.close()
 	if err := s.read(c, files); err != nil {
@@ -50,6 +58,43 @@ func Main(c *cli.Call) error {
 		return cli.ExitWith(exitTrouble, err)
 	}
 	return nil
+}
+
+// maxMerged bounds the files that -m reads at once.
+const maxMerged = 256
+
+// mergeFiles holds one line of each file.
+func (o *options) mergeFiles(c *cli.Call, names []string) error {
+	var sources []func() ([]byte, error)
+	if len(names) == 0 {
+		names = []string{"-"}
+	}
+	for i, name := range names {
+		in := c.In
+		if name != "-" {
+			file, err := os.Open(name)
+			if err != nil {
+				return cli.ExitWith(exitTrouble, cli.Cannot("open", name, err))
+			}
+			defer func() { _ = file.Close() }() // it was only read
+			in = file
+		} else if slices.Index(names, name) < i {
+			continue // two readers would tear its lines apart
+		}
+		sources = append(sources, linesOf(in, o.end, func(err error) error { return cli.Cannot("read", name, err) }))
+	}
+	if err := o.order.Merge(sources, o.unique, o.emitter(c.Out)); err != nil {
+		return cli.ExitWith(exitTrouble, err)
+	}
+	return nil
+}
+
+// emitter returns a function that writes a line, and reports whether that has worked.
+func (o *options) emitter(w *bufio.Writer) func(line []byte) bool {
+	return func(line []byte) bool {
+		_, _ = w.Write(line) // WriteByte repeats its error
+		return w.WriteByte(o.end) == nil
+	}
 }
 
 // checkOrder finds the first line that is out of order.

@@ -130,10 +130,7 @@ func (s *sorter) addRun(level int, replaced []*run) error {
 
 // merge writes the lines of runs and those in memory. It leaves an error of w to the caller's Flush.
 func (s *sorter) merge(w *bufio.Writer, runs []*run) error {
-	emit := func(line []byte) bool {
-		_, _ = w.Write(line) // WriteByte repeats its error
-		return w.WriteByte(s.end) == nil
-	}
+	emit := s.emitter(w)
 	lines := s.take()
 	if len(runs) == 0 {
 		for _, line := range lines {

@@ -62,6 +62,9 @@ func (s *Search) Run(w *bufio.Writer, name string, r io.Reader) (Result, error) 
 		if i := bytes.LastIndexByte(x.buf[fresh:], s.End); i >= 0 {
 			end = fresh + i + 1
 		}
+		if x.binary && len(x.buf)-end > blockSize { // as in GNU grep, a NUL may end a line of a disk image
+			end = x.endAtNUL(end, max(end, fresh))
+		}
 		if err == io.EOF {
 			end = len(x.buf)
 		}
@@ -121,6 +124,16 @@ func (x *scan) read(r io.Reader) (int, error) {
 	n, err := r.Read(x.buf[len(x.buf):cap(x.buf)])
 	x.buf = x.buf[:len(x.buf)+n]
 	return n, err
+}
+
+// endAtNUL turns the last NUL from a position on into the end of a line, and returns where the whole lines then end.
+func (x *scan) endAtNUL(end, from int) int {
+	i := bytes.LastIndexByte(x.buf[from:], 0)
+	if i < 0 {
+		return end
+	}
+	x.buf[from+i] = x.End
+	return from + i + 1
 }
 
 // back returns where the line n lines before pos begins, not before limit.

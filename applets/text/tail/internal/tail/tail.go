@@ -5,6 +5,8 @@ package tail
 import (
 	"bytes"
 	"io"
+
+	"github.com/corebox-os/corebox/applets/internal/stream"
 )
 
 const blockSize = 64 << 10
@@ -12,18 +14,12 @@ const blockSize = 64 << 10
 // Lines writes the last n lines of r, which end in end. Of an r that can seek, only the
 // end is read.
 func Lines(w io.Writer, r io.Reader, n int, end byte) error {
-	if file, ok := r.(io.ReadSeeker); ok {
-		if size, err := file.Seek(0, io.SeekEnd); err == nil {
-			text, err := lastOf(file, size, n, end)
-			if err == nil {
-				_, err := w.Write(text)
-				return err
-			}
-			// The files of sysfs and the like are not as long as they say.
-			if _, err := file.Seek(0, io.SeekStart); err != nil {
-				return err
-			}
+	if rest := stream.Rest(r); rest != nil {
+		from, err := stream.LastLines(rest, uint64(n), end)
+		if err != nil {
+			return err
 		}
+		return copyEnd(w, r.(io.ReadSeeker), from, rest.Size())
 	}
 	var blocks [][]byte
 	lines := 0
@@ -52,23 +48,13 @@ func Lines(w io.Writer, r io.Reader, n int, end byte) error {
 	}
 }
 
-// lastOf reads blocks backwards until they hold n lines and the end of one before.
-func lastOf(file io.ReadSeeker, size int64, n int, end byte) ([]byte, error) {
-	var text []byte
-	for at := size; at > 0 && bytes.Count(text, []byte{end}) <= n; {
-		step := min(at, max(blockSize, int64(len(text))))
-		at -= step
-		if _, err := file.Seek(at, io.SeekStart); err != nil {
-			return nil, err
-		}
-		more := make([]byte, step, step+int64(len(text)))
-		if _, err := io.ReadFull(file, more); err != nil {
-			return nil, err
-		}
-		text = append(more, text...)
+// copyEnd skips to from, and leaves the file at size, where a follower goes on.
+func copyEnd(w io.Writer, file io.ReadSeeker, from, size int64) error {
+	if _, err := file.Seek(from, io.SeekCurrent); err != nil {
+		return err
 	}
-	_, err := file.Seek(size, io.SeekStart)
-	return text[start(text, n, end):], err
+	_, err := io.Copy(w, io.LimitReader(file, size-from))
+	return err
 }
 
 // start is where the last n lines of text begin.
@@ -90,14 +76,8 @@ func start(text []byte, n int, end byte) int {
 
 // Bytes writes the last n bytes of r.
 func Bytes(w io.Writer, r io.Reader, n int64) error {
-	if file, ok := r.(io.Seeker); ok {
-		if size, err := file.Seek(0, io.SeekEnd); err == nil {
-			if _, err := file.Seek(max(0, size-n), io.SeekStart); err != nil {
-				return err
-			}
-			_, err := io.Copy(w, r)
-			return err
-		}
+	if rest := stream.Rest(r); rest != nil {
+		return copyEnd(w, r.(io.ReadSeeker), max(0, rest.Size()-n), rest.Size())
 	}
 	var kept []byte
 	for block := make([]byte, blockSize); ; {
