@@ -1,7 +1,6 @@
 package curl
 
 import (
-	"bytes"
 	"cmp"
 	"fmt"
 	"io"
@@ -10,13 +9,15 @@ import (
 	"net/textproto"
 	"path/filepath"
 	"strings"
+
+	"github.com/corebox-os/corebox/applets/internal/stream"
 )
 
 // multipart builds the body of -F: name=text, name=@file and name=<file, each with
 // ";type=" and ";filename=" behind it.
-func (t *tool) multipart() (body []byte, contentType string, err error) {
-	var out bytes.Buffer
-	w := multipart.NewWriter(&out)
+func (t *tool) multipart() (body *stream.Body, contentType string, err error) {
+	body = &stream.Body{}
+	w := multipart.NewWriter(body)
 	for _, form := range t.forms {
 		name, value, ok := strings.Cut(form, "=")
 		if !ok {
@@ -31,8 +32,7 @@ func (t *tool) multipart() (body []byte, contentType string, err error) {
 			if err != nil {
 				return nil, "", err
 			}
-			defer file.Close()
-			content = file
+			content = file // it stays open for each attempt
 			if value[0] == '@' {
 				fileName = cmp.Or(fileName, filepath.Base(value[1:]))
 				if kind == "" {
@@ -48,16 +48,15 @@ func (t *tool) multipart() (body []byte, contentType string, err error) {
 		if kind != "" {
 			header.Set("Content-Type", kind)
 		}
-		part, err := w.CreatePart(header)
-		if err != nil {
+		if _, err := w.CreatePart(header); err != nil {
 			return nil, "", err
 		}
-		if _, err := io.Copy(part, content); err != nil {
+		if err := body.Add(content); err != nil {
 			return nil, "", failf(26, "Failed to read %s: %s", value, plain(err))
 		}
 	}
 	err = w.Close()
-	return out.Bytes(), w.FormDataContentType(), err
+	return body, w.FormDataContentType(), err
 }
 
 func quote(s string) string { return strings.NewReplacer(`\`, `\\`, `"`, `%22`).Replace(s) }

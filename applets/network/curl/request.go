@@ -162,7 +162,7 @@ func (t *tool) setBody(q *question) error {
 		}
 		q.method = "POST"
 		q.header.Set("Content-Type", contentType)
-		q.setBytes(body)
+		q.body = func() (io.ReadCloser, int64, error) { return body.Open(), body.Size, nil }
 		return nil
 	case len(t.data) == 0:
 		return nil

@@ -1,7 +1,6 @@
 package wget
 
 import (
-	"bytes"
 	"cmp"
 	"context"
 	"crypto/tls"
@@ -103,9 +102,13 @@ func (t *tool) request(u *url.URL, offset int64) (*http.Response, error) {
 	if t.spider && method == http.MethodGet {
 		method = http.MethodHead
 	}
-	r, err := http.NewRequest(method, u.String(), bytes.NewReader(t.body))
+	r, err := http.NewRequest(method, u.String(), nil)
 	if err != nil {
 		return nil, err
+	}
+	if t.body.Size > 0 {
+		r.Body, r.ContentLength = t.body.Open(), t.body.Size
+		r.GetBody = func() (io.ReadCloser, error) { return t.body.Open(), nil } // for a redirect
 	}
 	r.Header.Set("User-Agent", t.agent)
 	r.Header.Set("Accept", "*/*")

@@ -12,6 +12,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/corebox-os/corebox/applets/internal/stream"
 	"github.com/corebox-os/corebox/pkg/base/cli"
 )
 
@@ -36,7 +37,7 @@ type tool struct {
 
 	document, prefix, agent, user, password, ca, method, network string
 	header                                                       http.Header
-	body                                                         []byte
+	body                                                         stream.Body
 	quiet, resume, noClobber, spider, showResponse               bool
 	insecure, needsTLS13, retryRefused, noProxy                  bool
 	tries, redirects                                             int
@@ -79,11 +80,13 @@ func (t *tool) parse() ([]string, error) {
 	o.Value(&t.agent, 'U', "user-agent", "TEXT", "User-Agent header")
 	o.Value(&t.user, 0, "user", "NAME", "user for basic authentication")
 	o.Value(&t.password, 0, "password", "TEXT", "password for basic authentication")
-	o.Func(func(data string) error { t.method, t.body = http.MethodPost, []byte(data); return nil }, 0, "post-data", "TEXT", "POST the text")
-	o.Func(func(file string) (err error) {
-		t.method = http.MethodPost
-		t.body, err = os.ReadFile(file)
-		return err
+	o.Func(func(data string) error { return t.post(strings.NewReader(data)) }, 0, "post-data", "TEXT", "POST the text")
+	o.Func(func(name string) error {
+		file, err := os.Open(name) // it stays open for each attempt
+		if err != nil {
+			return err
+		}
+		return t.post(file)
 	}, 0, "post-file", "FILE", "POST the file")
 	o.Value(&t.ca, 0, "ca-certificate", "FILE", "also trust these CA certificates")
 	o.Flag(&t.insecure, 0, "no-check-certificate", "do not verify the server's certificate")
@@ -163,3 +166,8 @@ func (t *tool) say(format string, args ...any) {
 }
 
 func seconds(s float64) time.Duration { return time.Duration(s * float64(time.Second)) }
+
+func (t *tool) post(content io.Reader) error {
+	t.method, t.body = http.MethodPost, stream.Body{}
+	return t.body.Add(content)
+}
