@@ -112,6 +112,9 @@ func (t *tool) options() ([]string, error) {
 		if _, scanErr := fmt.Sscan(digits, &t.level); scanErr != nil && err == nil {
 			err = cli.Usagef("invalid compression level %s", digits)
 		}
+		if t.format == archive.Xz {
+			t.level = max(t.level, 1) // to package archive, 0 is the default level
+		}
 	}
 	return files, err
 }
