@@ -1,4 +1,4 @@
-// Package stream lets a filter handle lines of any length in bounded memory.
+// Package stream lets a tool handle lines and files of any length in bounded memory.
 package stream
 
 import (

@@ -23,6 +23,7 @@ type dfa struct {
 	flags      Flags
 	takesFirst bool           // Perl's order of alternatives decides, and not the length
 	assertions syntax.EmptyOp // all that the program has
+	prefix     []byte         // every match begins with it
 
 	states []state
 	rows   map[string]row // by the state's key
@@ -66,6 +67,8 @@ func newDFA(tree *syntax.Regexp, flags Flags, takesFirst bool) *dfa {
 			d.assertions |= syntax.EmptyOp(inst.Arg)
 		}
 	}
+	prefix, _ := prog.Prefix()
+	d.prefix = []byte(prefix)
 	d.forget()
 	return d
 }

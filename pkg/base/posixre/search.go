@@ -160,7 +160,19 @@ func (re *Regexp) findExact(text []byte, start int) []int {
 
 // findLoose returns the first match of loose from pos on, or -1 twice.
 func (re *Regexp) findLoose(text []byte, pos int) (start, end int) {
-	end = re.forward().forward(text, pos, goal{isSearch: true})
+	d := re.forward()
+	if len(d.prefix) > 0 { // a match at the first candidate needs no search for its start
+		at := bytes.Index(text[pos:], d.prefix)
+		if at < 0 {
+			return -1, -1
+		}
+		pos += at
+		end = d.forward(text, pos, goal{})
+		if end >= 0 {
+			return pos, end
+		}
+	}
+	end = d.forward(text, pos, goal{isSearch: true})
 	if end < 0 {
 		return -1, -1
 	}
