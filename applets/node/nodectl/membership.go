@@ -118,6 +118,9 @@ func (c clusterVerbs) settings(ctx *ucli.Context) error {
 		if s.TunnelOff && !before.Settings.TunnelOff {
 			c.note("what containers send between nodes is no longer encrypted")
 		}
+		if !s.TunnelOff && before.Settings.TunnelOff {
+			c.note("what containers send between nodes is dropped until their tunnel works; 'nodectl nodes' shows when it does")
+		}
 		return c.printSettings(ctx, s)
 	})
 }

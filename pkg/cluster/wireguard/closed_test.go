@@ -1,6 +1,7 @@
 package wireguard
 
 import (
+	"errors"
 	"net/netip"
 	"os"
 	"testing"
@@ -15,13 +16,25 @@ import (
 
 const dropUDP = `nft 'table inet hoster { chain out { type filter hook forward priority 0; udp dport 2384 counter drop; }; }'`
 
-func TestAJoinOverPublicAddressesIsClosedFromTheStart(t *testing.T) {
-	l := newLabIn(t, "2001:db8")
+func TestAPairThatWasStoredAsOpenIsNotCutOff(t *testing.T) {
+	l := newLab(t)
 	l.sh(l.router, dropUDP)
-	require.NoError(t, l.round(l.a))
+	l.a.isStrict, l.b.isStrict = true, true
+	l.a.last.Config.Peers, l.b.last.Config.Peers = []tunnel.Peer{{Name: "b"}}, []tunnel.Peer{{Name: "a"}}
+	for range 2 {
+		require.NoError(t, errors.Join(l.round(l.a), l.round(l.b)))
+		require.True(t, l.crossesInClear(l.a.container, l.b.v4, 8080))
+	}
+	l.sh(l.router, "nft delete table inet hoster")
+	l.seal()
+	require.False(t, l.crossesInClear(l.a.container, l.b.v4, 8080))
+}
+
+func TestAJoinIsClosedFromTheStart(t *testing.T) {
+	l := newLab(t)
+	l.sh(l.router, dropUDP)
 	require.True(t, l.leaks(l.a.container, l.b.v6), "the premise")
 
-	l.b.isStrict = true
 	for range 2 { // without the keys, and with them
 		require.NoError(t, l.round(l.a))
 		l.requireClosed()

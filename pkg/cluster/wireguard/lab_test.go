@@ -52,17 +52,14 @@ type node struct {
 	isStrict  bool
 }
 
-func newLab(t *testing.T) *lab { return newLabIn(t, "fd77") }
-
-// newLabIn takes the start of the nodes' IPv6 addresses.
-func newLabIn(t *testing.T, prefix string) *lab {
+func newLab(t *testing.T) *lab {
 	t.Parallel()
 	need.Root(t)
 	need.Long(t)
 	need.Programs(t, "ip", "nft", userspace)
 	l := &lab{t: t}
 	l.router = l.newHost()
-	l.a, l.b = l.addNode("a", 1, prefix), l.addNode("b", 2, prefix)
+	l.a, l.b = l.addNode("a", 1), l.addNode("b", 2)
 	require.NoError(t, l.router.Do(func() (err error) {
 		everyProtocol := binary.NativeEndian.Uint16(binary.BigEndian.AppendUint16(nil, unix.ETH_P_ALL))
 		l.wire, err = unix.Socket(unix.AF_PACKET, unix.SOCK_RAW|unix.SOCK_NONBLOCK|unix.SOCK_CLOEXEC, int(everyProtocol))
@@ -99,8 +96,8 @@ func (l *lab) wireUp(host, gateway *testbed.Host, port, v4, v6 string) {
 	l.sh(host, `ip address add ${1}2/24 dev eth0; ip address add ${2}2/64 dev eth0; ip link set eth0 up; ip route add default via ${1}1; ip route add default via ${2}1`, v4, v6)
 }
 
-func (l *lab) addNode(name string, number int, prefix string) *node {
-	v4, v6 := fmt.Sprintf("10.77.%d.", number), fmt.Sprintf("%s:%d::", prefix, number)
+func (l *lab) addNode(name string, number int) *node {
+	v4, v6 := fmt.Sprintf("10.77.%d.", number), fmt.Sprintf("fd77:%d::", number)
 	n := &node{Host: l.newHost(), container: l.newHost(), name: name, v4: netip.MustParseAddr(v4 + "2"), v6: netip.MustParseAddr(v6 + "2")}
 	l.wireUp(n.container, n.Host, "docker0", "172.17.0.", "fd17::") // first, so that its address is the one that masquerading would take
 	l.wireUp(n.Host, l.router, "to-"+name, v4, v6)

@@ -2,6 +2,7 @@ package tunnel
 
 import (
 	"net/netip"
+	"slices"
 	"testing"
 
 	"github.com/stretchr/testify/require"
@@ -31,35 +32,40 @@ func TestWhichPairsAreClosedFromTheStart(t *testing.T) {
 	ownIsPublic.Members[0].Address = netip.MustParseAddr("203.0.113.1")
 	secondIsPublic.Members[0].SecondAddress, secondIsPublic.Members[1].SecondAddress = netip.MustParseAddr("2001:db8::1"), netip.MustParseAddr("2001:db8::2")
 	shared.Members[1].Address = netip.MustParseAddr("100.64.0.2")
-	closed := Config{}.Following(public(strict))
+	closed := Config{}.Following(three(strict))
 	for name, c := range map[string]struct {
 		before Config
 		view   View
 		want   bool
 	}{
-		"the peer joins":             {view: public(strict), want: true},
-		"its first status":           {view: public(func(m *Member) { m.Report = &Report{Phase: Starting, IsStrict: true} }), want: true},
-		"this node joins":            {view: joined(public(unchanged)), want: true},
-		"it joins, the peer is down": {view: joined(public(down)), want: true},
-		"only this node is public":   {view: ownIsPublic, want: true},
-		"only IPv6 is public":        {view: secondIsPublic, want: true},
-		"the peer goes down":         {before: closed, view: public(down), want: true},
-		"the peer falls back":        {before: closed, view: public(unchanged), want: true},
-		"this node had fallen back":  {view: public(says(Broken)), want: true},
-		"an upgrade":                 {before: Config{}.Following(public(unchanged)), view: public(says(Clear))},
-		"private addresses":          {view: joined(three(strict))},
-		"shared addresses":           {view: shared},
-		"the peer finds a VPN":       {before: closed, view: joined(public(says(VPN)))},
-		"the peer has no tunnel":     {view: joined(public(func(m *Member) { m.Report = &Report{} }))},
+		"the peer joins":                {view: three(strict), want: true},
+		"it has no status yet":          {view: three(down), want: true},
+		"its first status":              {before: Config{}.Following(three(down)), view: three(func(m *Member) { m.Report = &Report{Phase: Starting} }), want: true},
+		"this node joins":               {view: joined(three(unchanged)), want: true},
+		"it joins a peer with 0.10.0":   {view: joined(three(says(Clear))), want: true},
+		"the peer goes down":            {before: closed, view: three(down), want: true},
+		"the peer falls back":           {before: closed, view: three(says(Clear)), want: true},
+		"this node had fallen back":     {before: inClear(), view: three(says(Broken)), want: true},
+		"an upgrade":                    {before: inClear(), view: joined(three(strict))},
+		"an upgrade, the peer is down":  {before: inClear(), view: joined(three(down))},
+		"an upgrade, shared addresses":  {before: inClear(), view: shared},
+		"an upgrade, an old public one": {before: inClear(), view: public(says(Clear))},
+		"the peer becomes public":       {before: inClear(), view: public(strict), want: true},
+		"it is public and down":         {before: inClear(), view: joined(public(down)), want: true},
+		"an old public one is down":     {before: inClear(), view: public(down)},
+		"only this node is public":      {before: inClear(), view: ownIsPublic, want: true},
+		"only IPv6 is public":           {before: inClear(), view: secondIsPublic, want: true},
+		"the peer finds a VPN":          {before: closed, view: joined(three(says(VPN)))},
+		"the peer has no tunnel":        {view: joined(three(func(m *Member) { m.Report = &Report{} }))},
 	} {
 		next := c.before.Following(c.view)
 		require.Equal(t, c.want, next.Peers[0].IsClosed(), name)
-		require.Equal(t, c.want, len(next.Closed()) > 0, name)
+		require.Equal(t, c.want, slices.Contains(next.Closed(), next.Peers[0].Addresses[0]), name)
 		require.False(t, next.Peers[0].IsSealed, name)
 	}
 	require.True(t, closed.Opens(closed.Following(View{IsOff: true})))
 	closed.Peers[0].IsViaVPN = true
-	require.Empty(t, closed.Closed(), "this node finds a VPN")
+	require.NotContains(t, closed.Closed(), address(2), "this node finds a VPN")
 }
 
 func TestFloatingAddresses(t *testing.T) {
@@ -79,7 +85,7 @@ func TestFloatingAddresses(t *testing.T) {
 		require.False(t, first.Opens(next), "a failover to %s waits for no quorum", holder)
 	}
 	require.True(t, first.Opens(first.Following(three(unchanged))), "the lock is removed")
-	require.Empty(t, Config{}.Following(held(floating, "n2")).Closed(), "a pair in clear")
+	require.Empty(t, inClear().Following(held(floating, "n2")).Closed(), "a pair in clear")
 	require.NotContains(t, first.Following(held(floating, "n9")).Closed(), floating, "the holder is removed")
 	for _, refused := range []string{"10.0.0.1", "10.0.0.3", "127.0.0.1", "224.0.0.1", "fd00::100"} {
 		c := sealed().Following(held(netip.MustParseAddr(refused), "n2"))

@@ -31,7 +31,7 @@ type Peer struct {
 	Port uint16 `json:"port,omitempty"`
 	// IsSealed says that the pair has had its tunnel.
 	IsSealed bool `json:"sealed,omitempty"`
-	// NeedsTunnel says that the pair began with a join over public addresses, and so is closed before its first handshake.
+	// NeedsTunnel says that the pair is closed before its first handshake. A pair that was stored without it may carry traffic in clear.
 	NeedsTunnel bool `json:"needsTunnel,omitempty"`
 	// Interface is the one through which the peer is reached outside the tunnel.
 	Interface string `json:"interface,omitempty"`
@@ -66,6 +66,15 @@ func (c Config) Opens(next Config) bool {
 		stillClosed[address] = true
 	}
 	return slices.ContainsFunc(c.Closed(), func(a netip.Addr) bool { return !stillClosed[a] })
+}
+
+// Forgets reports whether next lacks a peer of c. If that peer came back, it would count as new, and its pair would close.
+func (c Config) Forgets(next Config) bool {
+	kept := map[string]string{}
+	for _, p := range next.Peers {
+		kept[p.Name] = p.MachineID
+	}
+	return slices.ContainsFunc(c.Peers, func(p Peer) bool { return kept[p.Name] != p.MachineID })
 }
 
 // A Member is what the store says of a node. The fields have the JSON names of registry.Node.
@@ -143,22 +152,23 @@ func (c Config) Following(v View) Config {
 			holders[p.Key] = m.Name
 		}
 		isPublic := slices.ContainsFunc(p.Addresses, func(a netip.Addr) bool { return IsPublic(a) || IsPublic(next.Source(a)) })
-		p.NeedsTunnel = isPublic && v.isStrictWith(p, m.Report)
+		p.NeedsTunnel = v.isStrictWith(p, m.Report, isPublic)
 		next.Peers = append(next.Peers, p)
 	}
 	return next
 }
 
-// isStrictWith reports whether a pair has never carried traffic in clear, so that closing it cuts off nothing.
-func (v View) isStrictWith(p Peer, r *Report) bool {
+// isStrictWith reports whether no traffic in clear depends on a pair, so that closing it cuts off nothing.
+func (v View) isStrictWith(p Peer, r *Report, isPublic bool) bool {
 	switch {
 	case r == nil:
-		return p.NeedsTunnel || v.IsStrict
+		return p.NeedsTunnel || isPublic && v.IsStrict
 	case r.Phase == Unsupported:
 		return false
 	}
 	isClosedThere := r.about(v.Self) == Broken // this node may have forgotten that in a fallback
-	return p.NeedsTunnel || v.IsStrict || r.IsStrict || isClosedThere
+	wasClosedAtJoin := isPublic && (v.IsStrict || r.IsStrict)
+	return p.NeedsTunnel || isClosedThere || wasClosedAtJoin
 }
 
 // IsPublic reports whether an address is one of the internet.
@@ -172,13 +182,13 @@ func (c Config) Source(to netip.Addr) netip.Addr {
 	return lists.First(c.Addresses, func(own netip.Addr) bool { return own.Is4() == to.Is4() })
 }
 
-// peerFor returns what is known of a member, which is nothing if it is new.
+// peerFor returns what is known of a member. The pair with a new member is closed.
 func (c Config) peerFor(m Member) Peer {
 	at, found := slices.BinarySearchFunc(c.Peers, m.Name, func(p Peer, name string) int { return strings.Compare(p.Name, name) })
 	if found && c.Peers[at].MachineID == m.MachineID {
 		return c.Peers[at]
 	}
-	return Peer{Name: m.Name, MachineID: m.MachineID}
+	return Peer{Name: m.Name, MachineID: m.MachineID, NeedsTunnel: true}
 }
 
 // told returns a peer with what it has reported. Only the phase Unsupported unseals it. It does not get the key of another
@@ -223,7 +233,11 @@ func (c Config) Sealing(counters map[string]Counter) Config {
 
 // Recovering returns the config of a node that has lost its file. It seals each pair that the peer does not report as open.
 func Recovering(v View) Config {
-	c := Config{}.Following(v)
+	if _, isKnown := v.find(v.Self); !isKnown {
+		return Config{}
+	}
+	known := lists.Map(v.Members, func(m Member) Peer { return Peer{Name: m.Name, MachineID: m.MachineID} }) // no pair is new
+	c := Config{Peers: known}.Following(v)
 	for i, p := range c.Peers {
 		m, _ := v.find(p.Name)
 		isOpen := m.Report != nil && !slices.Contains([]State{Encrypted, Broken}, m.Report.about(v.Self))

@@ -27,8 +27,3 @@ func TestAnOpenPeerKeepsItsFloatingAddressOutsideTheTunnel(t *testing.T) {
 	require.Empty(t, c.closedFloating())
 	require.Equal(t, sealed.Addresses, c.Followers())
 }
-
-func TestAPeerThatIsDownNeedsTheTunnelOnlyInAStrictCluster(t *testing.T) {
-	require.False(t, View{}.isStrictWith(Peer{}, nil))
-	require.True(t, View{IsStrict: true}.isStrictWith(Peer{}, nil))
-}

@@ -96,7 +96,7 @@ func (c Config) findings(of faults) (all []finding.Finding) {
 		}
 	}
 	add("broken", finding.Problem, of.broken, "nothing arrives through the tunnel from %s, although the store does hear from there", c.adviseOnPorts(of.broken))
-	add("closed", finding.Problem, of.closed, "traffic to %s is dropped, because no handshake has succeeded and the addresses are public", c.adviseOnPorts(of.closed))
+	add("closed", finding.Problem, of.closed, "traffic to %s is dropped, because no handshake has succeeded", c.adviseOnPorts(of.closed))
 	add("blocked", finding.Warning, of.blocked, "traffic to %s is not encrypted, because no handshake has succeeded", c.adviseOnPorts(of.blocked))
 	add("missing", finding.Warning, of.keyless, "traffic to %s is not encrypted, because there is no tunnel on that side", finding.See(finding.Nodectl("problems")))
 	return all

@@ -3,8 +3,8 @@
 //
 // Each node publishes a Report in its status, and keeps a Config on its disk. A node seals a pair at its first handshake
 // with the peer. From then on it sends the peer nothing outside the tunnel, except for SSH and the cluster's TLS. Each side
-// seals by itself, because both accept what arrives either way. A pair that begins with a join over public addresses is closed
-// in the same way BEFORE its first handshake.
+// seals by itself, because both accept what arrives either way. A new pair is closed in the same way BEFORE its first
+// handshake. Only a pair that an earlier release has stored as open stays so until then, because workloads may depend on it.
 //
 // Only file.go does I/O, and nothing here has a clock.
 package tunnel
@@ -45,7 +45,7 @@ const (
 	Encrypted  State = "encrypted"
 	VPN        State = "vpn"        // it goes through a tunnel of the owner's, and is left alone
 	Connecting State = "connecting" // the first handshake is expected
-	Clear      State = "clear"      // the pair has never shaken hands
+	Clear      State = "clear"      // the pair is open, and has never shaken hands
 	Broken     State = "broken"     // the pair is closed, and the tunnel carries nothing
 	Off        State = "off"
 )
@@ -64,7 +64,7 @@ type Report struct {
 	Phase Phase  `json:"phase"`
 	Key   string `json:"key,omitempty"` // public, in base64; empty while the node has no interface
 	Port  uint16 `json:"port,omitempty"`
-	// IsStrict says that the node has closed its pairs since its join, so no traffic in clear depends on them.
+	// IsStrict says that the node has closed its pairs with public addresses since its join, so no traffic in clear depends on them.
 	IsStrict bool `json:"strict,omitempty"`
 	// Peers leaves out those that are Encrypted, so that it is empty in a healthy cluster of any size.
 	Peers map[string]State `json:"peers,omitempty"`

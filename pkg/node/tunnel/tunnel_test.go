@@ -42,12 +42,17 @@ func handshakes(keys ...string) map[string]Counter {
 	return counters
 }
 
+// inClear is what release 0.10.0 has stored for private addresses without a handshake.
+func inClear() Config {
+	return Config{Port: FirstPort, Peers: []Peer{{Name: "n2", MachineID: "2"}, {Name: "n3", MachineID: "3"}}}
+}
+
 func sealed() Config {
 	return Config{Port: FirstPort}.Following(three(unchanged)).Sealing(handshakes(key(2), key(3)))
 }
 
 func TestOnlyAHandshakeSeals(t *testing.T) {
-	open := Config{}.Following(three(unchanged))
+	open := inClear().Following(three(unchanged))
 	require.Empty(t, open.Sealing(map[string]Counter{key(2): {Received: 148}}).Closed())
 	require.Equal(t, []netip.Addr{address(3)}, open.Sealing(handshakes(key(3), key(9))).Closed())
 	require.Empty(t, open.Closed(), "the earlier config")
@@ -64,22 +69,21 @@ func TestWhatOpensAPair(t *testing.T) {
 		opens   bool
 		wantKey string
 	}{
-		"nothing":                 {view: three(unchanged), wantKey: key(2)},
-		"the peer is down":        {view: three(func(m *Member) { m.Report = nil }), wantKey: key(2)},
-		"its noded starts":        {view: three(func(m *Member) { m.Report = &Report{Phase: Starting} }), wantKey: key(2)},
-		"it has lost its tunnel":  {view: three(func(m *Member) { m.Report = &Report{Phase: Running} }), wantKey: key(2)},
-		"it says that it is off":  {view: three(func(m *Member) { m.Report = &Report{Phase: Disabled} }), wantKey: key(2)},
-		"it claims a VPN":         {view: three(func(m *Member) { m.Report.Peers = map[string]State{"n1": VPN} }), wantKey: key(2)},
-		"it has a new key":        {view: three(func(m *Member) { m.Report.Key = key(9) }), wantKey: key(9)},
-		"it has no port":          {view: three(func(m *Member) { m.Report.Key, m.Report.Port = key(9), 0 }), wantKey: key(2)},
-		"its key is short":        {view: three(func(m *Member) { m.Report.Key = "a2V5" }), wantKey: key(2)},
-		"it has another's key":    {view: three(func(m *Member) { m.Report.Key = key(3) }), wantKey: key(2)},
-		"it respells that key":    {view: three(func(m *Member) { m.Report.Key = key(3) + "\n" }), wantKey: key(2)},
-		"the replica is empty":    {view: View{Self: "n1", Members: []Member{member(3)}}, wantKey: key(2)},
-		"an earlier release":      {view: three(func(m *Member) { m.Report = &Report{} }), opens: true},
-		"another node, same name": {view: three(func(m *Member) { m.MachineID, m.Report = "new", nil }), opens: true},
-		"it is removed":           {view: View{Self: "n1", Members: []Member{member(1), member(3)}}, opens: true},
-		"the setting":             {view: View{Self: "n1", IsOff: true}, opens: true},
+		"nothing":                {view: three(unchanged), wantKey: key(2)},
+		"the peer is down":       {view: three(func(m *Member) { m.Report = nil }), wantKey: key(2)},
+		"its noded starts":       {view: three(func(m *Member) { m.Report = &Report{Phase: Starting} }), wantKey: key(2)},
+		"it has lost its tunnel": {view: three(func(m *Member) { m.Report = &Report{Phase: Running} }), wantKey: key(2)},
+		"it says that it is off": {view: three(func(m *Member) { m.Report = &Report{Phase: Disabled} }), wantKey: key(2)},
+		"it claims a VPN":        {view: three(func(m *Member) { m.Report.Peers = map[string]State{"n1": VPN} }), wantKey: key(2)},
+		"it has a new key":       {view: three(func(m *Member) { m.Report.Key = key(9) }), wantKey: key(9)},
+		"it has no port":         {view: three(func(m *Member) { m.Report.Key, m.Report.Port = key(9), 0 }), wantKey: key(2)},
+		"its key is short":       {view: three(func(m *Member) { m.Report.Key = "a2V5" }), wantKey: key(2)},
+		"it has another's key":   {view: three(func(m *Member) { m.Report.Key = key(3) }), wantKey: key(2)},
+		"it respells that key":   {view: three(func(m *Member) { m.Report.Key = key(3) + "\n" }), wantKey: key(2)},
+		"the replica is empty":   {view: View{Self: "n1", Members: []Member{member(3)}}, wantKey: key(2)},
+		"an earlier release":     {view: three(func(m *Member) { m.Report = &Report{} }), opens: true},
+		"it is removed":          {view: View{Self: "n1", Members: []Member{member(1), member(3)}}, opens: true},
+		"the setting":            {view: View{Self: "n1", IsOff: true}, opens: true},
 	} {
 		next := sealed().Following(c.view)
 		require.Equal(t, c.opens, sealed().Opens(next), name)
@@ -91,6 +95,21 @@ func TestWhatOpensAPair(t *testing.T) {
 			require.EqualValues(t, FirstPort, next.Port, name)
 		}
 	}
+}
+
+func TestAnotherNodeWithTheSameNameIsNew(t *testing.T) {
+	replaced := three(func(m *Member) { m.MachineID, m.Report = "new", nil })
+	for _, before := range []Config{sealed(), inClear()} {
+		next := before.Following(replaced)
+		require.Equal(t, Peer{Name: "n2", MachineID: "new", Addresses: []netip.Addr{address(2)}, NeedsTunnel: true}, next.Peers[0])
+		require.True(t, before.Forgets(next))
+	}
+}
+
+func TestAViewThatLacksAnOpenPeerForgetsIt(t *testing.T) {
+	open := inClear().Following(three(unchanged))
+	require.False(t, open.Forgets(open.Following(three(func(m *Member) { m.Report = nil }))))
+	require.True(t, open.Forgets(open.Following(View{Self: "n1", Members: []Member{member(1), member(3)}})))
 }
 
 func (v View) memberOrSecond() Member {
@@ -128,6 +147,7 @@ func TestANodeThatHasLostItsFileSealsWhatItsPeersHave(t *testing.T) {
 	for state, isSealed := range map[State]bool{Encrypted: true, Broken: true, Clear: false, Connecting: false, VPN: false} {
 		c := Recovering(three(func(m *Member) { m.Report.Peers = map[string]State{"n1": state} }))
 		require.Equal(t, isSealed, c.Peers[0].IsSealed, state)
+		require.Equal(t, isSealed, c.Peers[0].IsClosed(), state)
 	}
 	require.True(t, Recovering(three(func(m *Member) { m.Report = nil })).Peers[0].IsSealed, "one that is down")
 	require.False(t, Recovering(three(func(m *Member) { m.Report = &Report{} })).Peers[0].IsSealed, "an earlier release")
@@ -161,10 +181,10 @@ func TestFile(t *testing.T) {
 }
 
 func TestMonitor(t *testing.T) {
-	open := Config{Port: FirstPort}.Following(three(unchanged)).Sealing(handshakes(key(3)))
+	open := inClear().Following(three(unchanged)).Sealing(handshakes(key(3)))
 	down, earlier := three(func(m *Member) { m.Report = nil }), three(func(m *Member) { m.Report = &Report{} })
 	keyless, otherPort := three(func(m *Member) { m.Report.Key = "" }), three(func(m *Member) { m.Report.Port = LastPort })
-	closed := Config{Port: FirstPort}.Following(public(strict)).Sealing(handshakes(key(3)))
+	closed := Config{Port: FirstPort}.Following(three(unchanged)).Sealing(handshakes(key(3)))
 	for name, c := range map[string]struct {
 		config        Config
 		before, after View
@@ -178,13 +198,13 @@ func TestMonitor(t *testing.T) {
 		"it may have died":      {config: sealed(), after: View{Self: "n1", Members: three(unchanged).Members, LeaseTTL: time.Minute}},
 		"it has just booted":    {config: sealed(), before: down},
 		"UDP is dropped":        {config: open, early: Connecting, late: Clear, want: "n1: warning: tunnel blocked: traffic to n2 is not encrypted, because no handshake has succeeded; allow UDP port 2384 "},
-		"closed from the start": {config: closed, early: Connecting, late: Broken, want: "n1: tunnel closed: traffic to n2 is dropped, because no handshake has succeeded and the addresses are public; allow UDP port 2384 "},
+		"closed from the start": {config: closed, early: Connecting, late: Broken, want: "n1: tunnel closed: traffic to n2 is dropped, because no handshake has succeeded; allow UDP port 2384 "},
 		"closed and down":       {config: closed, before: down, after: down, early: Broken, late: Broken},
 		"in one direction":      {config: open, received: 148, early: Connecting, late: Clear, want: "tunnel blocked"},
 		"on another port":       {config: open.Following(otherPort), early: Connecting, late: Clear, want: "allow UDP ports 2384 to 2393"},
 		"down, never sealed":    {config: open, before: down, after: down, early: Clear, late: Clear},
 		"an earlier release":    {config: open.Following(earlier), before: earlier, after: earlier, early: Clear, late: Clear, want: "warning: tunnel missing"},
-		"it has no key":         {config: Config{}.Following(keyless).Sealing(handshakes(key(3))), early: Connecting, late: Clear, want: "warning: tunnel missing"},
+		"it has no key":         {config: inClear().Following(keyless).Sealing(handshakes(key(3))), early: Connecting, late: Clear, want: "warning: tunnel missing"},
 	} {
 		for _, v := range []*View{&c.before, &c.after} {
 			if v.Self == "" {

@@ -144,10 +144,10 @@ func (k *tunnelKeeper) round(ctx context.Context, view tunnel.View) (isAwaiting 
 	return isAwaiting && err == nil, err
 }
 
-// decide opens a pair only on the word of a quorum, because the view may come from a replica which is behind.
+// decide opens or forgets a pair only on the word of a quorum, because the view may come from a replica which is behind.
 func (k *tunnelKeeper) decide(ctx context.Context, view tunnel.View) tunnel.Config {
 	next := k.config.Following(view)
-	if !k.config.Opens(next) {
+	if !k.config.Opens(next) && !k.config.Forgets(next) {
 		return next
 	}
 	if !k.env.Connected() {

@@ -90,10 +90,7 @@ box run -d --name app --restart always --stop-signal KILL -p 8080:80 app /bin/sh
 	while :; do for n in %s; do timeout 1 nslookup ` + marker + ` $n >/dev/null 2>&1 & done; sleep 0.5; done'`
 
 // A network has the starts of the addresses. The public ones are for documentation, and the lab has no way out.
-type network struct {
-	v4, v6   string
-	isPublic bool
-}
+type network struct{ v4, v6 string }
 
 func (n network) floating() (v4, v6 string) { return n.v4 + "100", n.v6 + "100" }
 
@@ -102,7 +99,7 @@ func newWorld(t *testing.T) sequence.World {
 }
 
 func newPublicWorld(t *testing.T) sequence.World {
-	return newWorldOn(t, network{v4: "203.0.113.", v6: "2001:db8::", isPublic: true})
+	return newWorldOn(t, network{v4: "203.0.113.", v6: "2001:db8::"})
 }
 
 // Each node also has the firewall on, with a rule that only its own interface matches.
@@ -227,7 +224,7 @@ func (w *world) take(kind string, n *lab.Node) error {
 	return nil
 }
 
-// join has to name the port if a pair gets no handshake, and to fail if that pair's traffic is dropped.
+// join has to fail and name the port if a pair gets no handshake.
 func (w *world) join(n *lab.Node) error {
 	output, err := n.Try("nodectl join " + w.Nodes[0].Run("nodectl ticket --watcher 2>/dev/null"))
 	w.T.Log(output)
@@ -235,12 +232,12 @@ func (w *world) join(n *lab.Node) error {
 	for _, other := range w.members {
 		l := link{n, other}
 		lacksTunnel = lacksTunnel || w.isBlocked(l) && !w.isOff
-		if w.network.isPublic && !w.isOff {
+		if !w.isOff {
 			w.closed[l.pair()] = w.wire.count(l.pair())
 		}
 	}
 	w.members = append(w.members, n)
-	if strings.Contains(output, "UDP port 2384") != lacksTunnel || (err != nil) != (lacksTunnel && w.network.isPublic) {
+	if strings.Contains(output, "UDP port 2384") != lacksTunnel || (err != nil) != lacksTunnel {
 		return sequence.Violated("a join misreports the tunnel", fmt.Sprint(output, err))
 	}
 	return nil

@@ -67,10 +67,10 @@ func (w *world) checkClosed() error {
 	return nil
 }
 
-// checkNewPairs waits until each pair that can have a tunnel has it, and each other public one is silent. That pair is closed from then on.
+// checkNewPairs waits until each pair that can have a tunnel has it, and each other one is silent. That pair is closed from then on.
 func (w *world) checkNewPairs() error {
 	for _, l := range w.pairs() {
-		if _, isClosed := w.closed[l.pair()]; isClosed || w.isOff || w.isBlocked(l) && !w.network.isPublic {
+		if _, isClosed := w.closed[l.pair()]; isClosed || w.isOff {
 			continue
 		}
 		violation := w.eventually("traffic is in clear for no reason", func() error {
@@ -219,9 +219,6 @@ func (w *world) expected(n *lab.Node) (state string, topics []string) {
 	state = "encrypted"
 	if slices.ContainsFunc(links, w.isBroken) {
 		state, topics = "broken", append(topics, "tunnel broken")
-	}
-	if slices.ContainsFunc(links, func(l link) bool { return w.isBlocked(l) && !w.isBroken(l) }) {
-		state, topics = "clear", append(topics, "warning: tunnel blocked")
 	}
 	return state, topics
 }
