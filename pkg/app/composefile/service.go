@@ -89,7 +89,7 @@ func (d *draft) check() error {
 		return errors.New("a pre_start hook cannot have env_file or label_file in a group; use environment and labels")
 	}
 	for label := range c.Labels {
-		if strings.HasPrefix(label, project.GroupLabel) || label == project.LockLabel || label == egress.Label {
+		if strings.HasPrefix(label, project.GroupLabel) || label == project.LockLabel || label == egress.Label || label == egress.MetadataLabel {
 			return fmt.Errorf("the label %s is reserved", label)
 		}
 	}

@@ -57,6 +57,7 @@ func (a *API) createContainer(w http.ResponseWriter, r *http.Request) error {
 		return err
 	}
 	warnings := slices.Concat(unknownFields(raw), misplacedFields(raw), a.Engine.Ignored(ask))
+	warnings = append(warnings, a.keepMetadataOpen(serviceOf(r), ask.Config)...)
 	adaptHostConfig(r, &ask)
 	fillPortBindings(ask.HostConfig)
 	c, err := a.Engine.Create(strings.TrimPrefix(r.FormValue("name"), "/"), ask)

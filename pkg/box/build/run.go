@@ -118,7 +118,8 @@ func (s *stage) container(c *container.Config) (*engine.Container, error) {
 	if err != nil {
 		return nil, err
 	}
-	return s.Engine.CreateMore("", container.CreateRequest{Config: c, HostConfig: &host}, engine.More{Fleeting: true, Users: users})
+	more := engine.More{Fleeting: true, Users: users, NoMetadata: s.Engine.WritesRules() && !host.NetworkMode.IsHost()}
+	return s.Engine.CreateMore("", container.CreateRequest{Config: c, HostConfig: &host}, more)
 }
 
 // show passes on what a container prints.

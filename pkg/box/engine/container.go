@@ -97,6 +97,8 @@ type More struct {
 	Hugepages map[string]uint64
 	// Fleeting says that the container's files need not outlast a power cut.
 	Fleeting bool
+	// NoMetadata keeps the container from the metadata service, as egress.NoMetadata does. A stored container may lack it.
+	NoMetadata bool `json:",omitempty"`
 	// Origin is what the maker of the container keeps with it; the engine does not read it.
 	Origin []byte
 }

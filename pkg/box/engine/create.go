@@ -40,7 +40,11 @@ func (e *Engine) Create(name string, ask container.CreateRequest) (*Container, e
 	if err != nil {
 		return nil, err
 	}
-	return e.CreateMore(name, ask, More{Users: users})
+	noMetadata, err := e.closesMetadata(ask)
+	if err != nil {
+		return nil, err
+	}
+	return e.CreateMore(name, ask, More{Users: users, NoMetadata: noMetadata})
 }
 
 // CreateMore is Create for those who ask for more than Docker's API can.

@@ -11,10 +11,12 @@ import (
 	"github.com/corebox-os/corebox/pkg/box/internal/recorddb"
 )
 
+const databaseFile = "box.db"
+
 // openDatabase refuses a file that has lost all its records. Without them, every volume would seem unused.
 func openDatabase(root string) (db *bbolt.DB, err error) {
 	const remedy = "restore it, or move it away with the directory containers, and create the containers and networks again before you prune; images and volumes stay"
-	path := filepath.Join(root, "box.db")
+	path := filepath.Join(root, databaseFile)
 	containers, _ := names(filepath.Join(root, "containers")) // heal reports the error
 	hasContainers := slices.ContainsFunc(containers, func(name string) bool { return len(name) == len(NewID()) })
 	info, err := os.Stat(path)

@@ -194,18 +194,33 @@ func TestAContainerCannotReadTheMetadataService(t *testing.T) {
 	bridged := l.run("bridged", "first", limited)
 	l.run("allowed", "first", labelled("shop", ""))
 	l.run("on-host", "host", limited)
+	asks := map[string]string{egress.MetadataLabel: "true"}
+	l.run("plain", "first", nil)
 	l.run("plain-on-host", "host", nil)
+	l.run("plain-guest", "container:allowed", nil)
+	l.run("asks", "first", asks)
+	l.run("asks-on-host", "host", asks)
+	config := shell("exec sleep 600")
+	stored, err := l.CreateMore("stored", container.CreateRequest{Config: config, HostConfig: &container.HostConfig{NetworkMode: "first"}}, engine.More{})
+	require.NoError(t, err)
+	require.NoError(t, l.Start(stored))
+	step, err := l.NewBuildNetwork()
+	require.NoError(t, err)
+	require.True(t, l.dials(step.Namespace, internet+":80"), "a build step")
+	require.False(t, l.dials(step.Namespace, mockedData+":80"), "a build step")
+	require.NoError(t, step.Close())
 	l.run("on-lan", "lan", limited)
 	l.run("guest", "container:allowed", limited)
 	check := func() {
-		for _, name := range []string{"bridged", "on-host", "guest"} {
+		for _, name := range []string{"bridged", "on-host", "guest", "plain", "plain-on-host", "plain-guest"} {
 			l.expect(false, name, mockedData+":80", mockedData6+":80")
 			l.expect(true, name, mockedData+":53", mockedData6+":53", internet+":80", internet6+":80")
 		}
 		l.expect(false, "on-lan", mockedData+":80")
 		l.expect(true, "on-lan", mockedData+":53")
-		l.expect(true, "allowed", mockedData+":80", mockedData6+":80")
-		l.expect(true, "plain-on-host", mockedData+":80")
+		for _, name := range []string{"allowed", "asks", "asks-on-host", "stored"} {
+			l.expect(true, name, mockedData+":80", mockedData6+":80")
+		}
 	}
 	check()
 	l.restart()
@@ -224,7 +239,7 @@ func TestAContainerCannotReadTheMetadataService(t *testing.T) {
 	l.sh("for try in $(seq 100); do nft list table inet corebox-egress >/dev/null && exit; sleep 0.1; done; false")
 	l.expect(false, "on-host", mockedData+":80")
 
-	config := shell("true")
+	config = shell("true")
 	config.Labels = labelled("shop", "none")
 	c, err := l.Create("", container.CreateRequest{Config: config})
 	require.NoError(t, err)

@@ -26,6 +26,7 @@ import (
 	"github.com/corebox-os/corebox/pkg/box/image"
 	"github.com/corebox-os/corebox/pkg/box/internal/datadisks"
 	_ "github.com/corebox-os/corebox/pkg/box/internal/pid1" // the program is also the init of containers
+	"github.com/corebox-os/corebox/pkg/box/internal/starter"
 	"github.com/corebox-os/corebox/pkg/box/internal/volume"
 	"github.com/corebox-os/corebox/pkg/box/network"
 	"github.com/corebox-os/corebox/pkg/box/runtime"
@@ -74,6 +75,8 @@ type Engine struct {
 	runtime runtime.Runtime
 	db      *bbolt.DB
 
+	earlierUnits starter.Digests // see KeepsMetadataOpen
+
 	// deleting makes one step of "nobody uses it" and "it is gone", for volumes, images and networks.
 	// Whoever gives a container one of them holds it too. It is taken AFTER a container's work and
 	// BEFORE mu, and no files are deleted under it.
@@ -111,6 +114,7 @@ func Open(config Config) (*Engine, error) {
 	if err != nil {
 		return nil, err
 	}
+	earlierUnits := loadEarlierUnits(config)
 	db, err := openDatabase(config.Root)
 	if errors.Is(err, bolterrors.ErrTimeout) {
 		err = fmt.Errorf("is another daemon using it? %w", err)
@@ -119,7 +123,7 @@ func Open(config Config) (*Engine, error) {
 		return nil, errors.Join(fmt.Errorf("cannot open the container database: %w", err), images.Close())
 	}
 	e := &Engine{
-		Images: images, Events: newEvents(), config: config, db: db,
+		Images: images, Events: newEvents(), config: config, db: db, earlierUnits: earlierUnits,
 		plugins:    make(chan struct{}, pluginsAtOnce),
 		runtime:    runtime.Runtime{Root: filepath.Join(config.Run, "runtime")},
 		index:      index{names: map[string]*Container{}, users: map[string]map[string]*Container{}},

@@ -123,7 +123,7 @@ func (e *Engine) plugIn(r *Record) error {
 	if len(r.Networks) == 0 { // it was disconnected from all
 		return nil
 	}
-	e.Networks.Enter(r.ID, r.Name, r.Config.Labels, r.Created)
+	e.Networks.Enter(r.ID, r.Name, r.limitLabels(), r.Created)
 	e.setReady(r, false)
 	plugs := maps.Clone(r.Networks)
 	for _, name := range inOrder(r) {
@@ -278,7 +278,7 @@ func (e *Engine) plugInAgain(r *Record) {
 	}
 	err := e.Networks.Restore(r.ID, r.Name, r.Networks, r.Ports)
 	e.Networks.Announce(r.ID, e.namespacePath(r.ID))
-	e.Networks.Enter(r.ID, r.Name, r.Config.Labels, r.Created)
+	e.Networks.Enter(r.ID, r.Name, r.limitLabels(), r.Created)
 	e.setReady(r, e.savedHealth(r.ID).Status == container.Healthy)
 	if r.Stopped { // the last engine has ended in the middle of a stop
 		e.handOver(r)

@@ -48,7 +48,7 @@ func (e *Engine) limitGuest(r *Record) error {
 	if !mode.IsHost() && !mode.IsContainer() {
 		return nil
 	}
-	return e.Networks.LimitGuest(r.ID, r.Config.Labels, e.cgroup(r), fmt.Sprintf("/proc/%d/ns/net", r.PID))
+	return e.Networks.LimitGuest(r.ID, r.limitLabels(), e.cgroup(r), fmt.Sprintf("/proc/%d/ns/net", r.PID))
 }
 
 // isOnNetwork takes a volume's options. The kernel reaches such a server by itself, outside the container's cgroup.

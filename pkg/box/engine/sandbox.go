@@ -29,7 +29,7 @@ func (e *Engine) NewBuildNetwork() (*BuildNetwork, error) {
 	id := sandboxPrefix + NewID()[:25]
 	r := &Record{
 		ID: id, Name: id, Config: &container.Config{}, Host: &container.HostConfig{NetworkMode: api.NetworkBridge},
-		Networks: map[string]*api.EndpointSettings{api.NetworkBridge: {}},
+		Networks: map[string]*api.EndpointSettings{api.NetworkBridge: {}}, More: More{NoMetadata: e.WritesRules()},
 	}
 	n := &BuildNetwork{Namespace: e.namespacePath(id), ResolvConf: filepath.Join(e.run(id), "resolv.conf"), engine: e, id: id}
 	err := os.MkdirAll(e.run(id), 0o711)

@@ -1,5 +1,5 @@
-// Package egress has the label with which a deploy tells boxd where a container may not connect to.
-// A container without the label connects to wherever it would on Docker.
+// Package egress has the labels that tell boxd where a container may not connect to. A deploy sets Label.
+// Any other container is kept from the metadata service, unless it has MetadataLabel.
 package egress
 
 import "fmt"

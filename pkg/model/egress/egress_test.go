@@ -16,3 +16,21 @@ func TestMetadataAddresses(t *testing.T) {
 	_, err = MetadataAddresses("192.0.2.0/24")
 	require.ErrorContains(t, err, MetadataVariable)
 }
+
+func TestClosesMetadata(t *testing.T) {
+	for _, byDefault := range []bool{false, true} {
+		for value, want := range map[string]bool{"": byDefault, "true": false, "false": true} {
+			labels := map[string]string{}
+			if value != "" {
+				labels[MetadataLabel] = value
+			}
+			closes, err := ClosesMetadata(labels, byDefault)
+			require.NoError(t, err)
+			require.Equal(t, want, closes, value)
+		}
+	}
+	_, err := ClosesMetadata(map[string]string{MetadataLabel: "yes"}, true)
+	require.ErrorContains(t, err, "must be true or false")
+	_, err = ClosesMetadata(map[string]string{MetadataLabel: "true", Label: Confined}, true)
+	require.ErrorContains(t, err, "remove that label")
+}

@@ -3,8 +3,29 @@ package egress
 import (
 	"fmt"
 	"net/netip"
+	"strconv"
 	"strings"
 )
+
+// MetadataLabel is "true" for a container that may read the metadata service. It is no value of Label, because a boxd that
+// does not know a value of Label refuses to start the container.
+const MetadataLabel = "io.corebox.metadata"
+
+// ClosesMetadata decides for a new container. It takes the labels of the request, because an image must not open the service.
+func ClosesMetadata(labels map[string]string, byDefault bool) (bool, error) {
+	value, isSet := labels[MetadataLabel]
+	if !isSet {
+		return byDefault, nil
+	}
+	isOpen, err := strconv.ParseBool(value)
+	if err != nil {
+		return false, fmt.Errorf("the label %s must be true or false, not %q", MetadataLabel, value)
+	}
+	if isOpen && labels[Label] != "" {
+		return false, fmt.Errorf("the label %s closes the metadata service; remove that label, or %s", Label, MetadataLabel)
+	}
+	return !isOpen, nil
+}
 
 // MetadataVariable is the environment variable of boxd that names further metadata services.
 const MetadataVariable = "COREBOX_METADATA_ADDRESSES"

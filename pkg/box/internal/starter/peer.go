@@ -56,9 +56,14 @@ func serviceIn(cgroups string) string {
 }
 
 func isOfImage(service string) bool {
-	if prefix, _, isInstance := strings.Cut(service, "@"); isInstance {
-		service = prefix + "@.service"
-	}
-	_, err := os.Stat(filepath.Join("/usr/lib/systemd/system", service))
+	_, err := os.Stat(filepath.Join("/usr/lib/systemd/system", templateOf(service)))
 	return err == nil
+}
+
+// templateOf returns the service itself if it is no instance.
+func templateOf(service string) string {
+	if prefix, _, isInstance := strings.Cut(service, "@"); isInstance {
+		return prefix + "@.service"
+	}
+	return service
 }

@@ -1,5 +1,5 @@
 // Package starter finds what would start a container again if it left the host: an application, or a unit.
-// The engine asks before a migration. It changes nothing.
+// The engine asks before a migration. It also tells whether the file of a unit has changed. It changes nothing.
 package starter
 
 import (

@@ -73,3 +73,26 @@ func TestOnlyWhatWouldStartAContainerKeepsIt(t *testing.T) {
 	write(project.AssignmentPath("shop"), `{"services": [{"name": "web"}]}`)
 	require.ErrorContains(t, Check(t.Context(), root, web, "n2"), "'appctl move -p shop --to n2 web'")
 }
+
+func TestAServiceIsUnchangedUntilItsOwnFileChanges(t *testing.T) {
+	root := t.TempDir()
+	write := func(name, text string) {
+		require.NoError(t, os.MkdirAll(filepath.Dir(root+name), 0o700))
+		require.NoError(t, os.WriteFile(root+name, []byte(text), 0o600))
+	}
+	const quadlet, generated = "/etc/containers/systemd/web.container", "/run/systemd/generator/web.service"
+	write(quadlet, "Image=web:1")
+	write(generated, "[Unit]\nSourcePath="+quadlet+"\n")
+	write("/etc/systemd/system/job@.service", "ExecStart=docker run job:1")
+	before := ReadDigests(root)
+
+	write(generated, "[Unit]\nSourcePath="+quadlet+"\nOfANewRelease=yes\n")
+	write("/etc/systemd/system/new.service", "ExecStart=docker run job:1")
+	for service, want := range map[string]bool{"web.service": true, "job@a.service": true, "new.service": false, "missing.service": false, "": false} {
+		require.Equal(t, want, before.IsUnchanged(root, service), service)
+	}
+	write(quadlet, "Image=web:2")
+	write("/etc/systemd/system/job@.service", "ExecStart=docker run job:2")
+	require.False(t, before.IsUnchanged(root, "web.service"))
+	require.False(t, before.IsUnchanged(root, "job@a.service"))
+}

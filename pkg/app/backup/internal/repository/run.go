@@ -26,6 +26,7 @@ import (
 	"github.com/corebox-os/corebox/pkg/app/backup/restic"
 	"github.com/corebox-os/corebox/pkg/app/reconcile/observe"
 	"github.com/corebox-os/corebox/pkg/box/rehearsal"
+	"github.com/corebox-os/corebox/pkg/model/egress"
 	"github.com/corebox-os/corebox/pkg/model/project"
 )
 
@@ -101,7 +102,7 @@ func (r *Repository) container(one Run) client.ContainerCreateOptions {
 	if name := project.CredentialsDir + "ca-cert"; r.Settings.Files[name] != nil {
 		config.Entrypoint = append(config.Entrypoint, "--cacert", name)
 	}
-	config.Labels = map[string]string{rehearsal.ExemptLabel: "restic"}
+	config.Labels = map[string]string{rehearsal.ExemptLabel: "restic", egress.MetadataLabel: "true"} // an instance's role may admit it to the bucket
 	if r.Op.IsExclusive() || r.IsOfTurn {
 		config.Labels[operation.Label] = r.Op.Local.Group
 	}
