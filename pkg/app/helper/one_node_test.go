@@ -77,7 +77,10 @@ func TestAProjectOnOneNode(t *testing.T) {
 	}
 	public += n.refuses("WEB='sh -c exit' "+set, "service web has exited with code 0")
 	n.WriteFile("/shop/sick.yaml", "services: {web: {healthcheck: {test: 'echo no $$PASSWORD; exit 1', interval: 1s, retries: 1}}}")
-	public += n.refuses(set+" -f shop/sick.yaml --timeout 30s", "service web is unhealthy: no [redacted]")
+	public += n.refuses(set+" -f shop/sick.yaml --timeout 30s", "service web is unhealthy (exit code 1)", "web | [its health check] no [redacted]")
+	if status := n.says("nodectl group status shop"); strings.Contains(status, "no [redacted]") {
+		t.Errorf("every role can read the check's output: %s", status)
+	}
 	n.await("second", "box exec shop-web-1 wget -qO- 127.0.0.1:8080")
 
 	// A rollback runs the digest that the tag had then.

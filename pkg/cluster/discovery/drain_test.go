@@ -99,7 +99,7 @@ func TestHoldOutlastsNodedAndEndsWithoutIt(t *testing.T) {
 	n.awaitServices("db:1 later:3 web:2")
 }
 
-// Every user reads the status file, and every role the reason why a rollout has halted.
+// Every user reads the status file, which lacks secrets. Every role reads why a rollout has halted, which lacks all output.
 func TestOutputOfChecksKeepsSecrets(t *testing.T) {
 	n := newNode(t)
 	n.write(local.SecretsDir+"/db", `hunter"2`)
@@ -113,7 +113,7 @@ func TestOutputOfChecksKeepsSecrets(t *testing.T) {
 	}
 	results, err := drainer.Client{Root: string(n.root)}.Check(t.Context())
 	require.NoError(t, err)
-	if len(results) != 2 || results[0].Problem != "exit status 1" || strings.Contains(results[1].Problem, "hunter") {
+	if len(results) != 2 || results[0].Problem != "exit status 1" || !strings.HasSuffix(results[1].Problem, "proxy.cfg: exit status 1") {
 		t.Errorf("a gate gets %+v", results)
 	}
 }

@@ -71,3 +71,10 @@ func (d *daemon) replaceReports(old, now problems) {
 
 // redact takes the node's secrets out of an error that has the output of a command.
 func (d *daemon) redact(text string) string { return d.Root.SecretRedactor().Replace(text) }
+
+func (d *daemon) redacted(err error) error {
+	if err == nil {
+		return nil
+	}
+	return errors.New(d.redact(err.Error()))
+}

@@ -67,11 +67,12 @@ func (d *daemon) renderTemplates(ctx context.Context) {
 					defer d.board.set(path, nil)
 					defer d.renderings.forget(path)
 					job.Run(ctx, d.Store, d.Node, d.Log, func(err error) {
-						if err != nil {
-							err = errors.New(d.redact(err.Error()))
+						public := err
+						if rejection, isRejected := errors.AsType[templater.Rejection](err); isRejected {
+							public = rejection.Public
 						}
-						d.renderings.set(path, job, err)
-						d.board.set(path, problems{path: err})
+						d.renderings.set(path, job, d.redacted(public))
+						d.board.set(path, problems{path: d.redacted(err)})
 					})
 				})}
 			}

@@ -71,7 +71,7 @@ type Finding struct {
 	Kind      Kind
 	// Problem completes the sentence "service NAME ...". It stays the same while its cause does.
 	Problem string
-	// Detail continues Problem. It may have the container's output.
+	// Detail continues Problem. Every role may read both, so neither has the output of a container or of its health check.
 	Detail string
 	Code   errcode.Code // empty for most
 	Final  bool         // waiting is of no use
@@ -302,8 +302,8 @@ func lastCheck(health *container.Health) string {
 		return ""
 	}
 	last := health.Log[len(health.Log)-1]
-	if output := strings.TrimSpace(last.Output); output != "" {
-		return ": " + output
+	if last.ExitCode < 0 {
+		return " (the check has timed out, or cannot run)"
 	}
 	return fmt.Sprintf(" (exit code %d)", last.ExitCode)
 }

@@ -100,3 +100,14 @@ func TestAContainerOfNoGroup(t *testing.T) {
 		require.Equal(t, c.found, summary(Compare(nil, factsOf(t, c.state, c.policy, c.labels))), name)
 	}
 }
+
+func TestAFindingLacksTheOutputOfAHealthCheck(t *testing.T) {
+	for code, want := range map[int]string{7: " (exit code 7)", -1: " (the check has timed out, or cannot run)"} {
+		for _, status := range []string{"starting", "unhealthy"} {
+			state := fmt.Sprintf(`{"Status":"running","Running":true,"Health":{"Status":%q,"Log":[{"ExitCode":%d,"Output":"hunter2"}]}}`, status, code)
+			found := Compare([]Want{{Group: "shop", Service: "web", Scale: 1}}, factsOf(t, state, never, ofWeb))
+			require.Equal(t, want, found[0].Detail)
+			require.NotContains(t, fmt.Sprint(found), "hunter2")
+		}
+	}
+}

@@ -24,6 +24,11 @@ const (
 	excusedPatience = time.Second
 )
 
+// A checkError leaves the check's output to keepLastOutput.
+type checkError struct{ health.Failure }
+
+func (e checkError) Error() string { return "health check " + e.Check.Name + ": " + e.Public() }
+
 // checksFailingBefore comes BEFORE a trial drains or writes anything. It leaves out the checks that the trial changes.
 func (n *Node) checksFailingBefore(ctx context.Context, changes []change.Change, timeout time.Duration) []string {
 	checks, err := health.Installed(n.Root)
@@ -78,7 +83,7 @@ func (n *Node) runChecks(ctx context.Context, excused []string) (lasting []strin
 	}
 	lasting = baseline.Lasting(excused, func(name string) baseline.State { return baseline.Of(!slices.Contains(failing, name)) })
 	if failures := n.Probes.Run(ctx, expected); len(failures) > 0 {
-		return lasting, failures[0]
+		return lasting, checkError{failures[0]}
 	}
 	if before.Expects(unreadableChecks) {
 		return lasting, err

@@ -3,6 +3,7 @@ package provision
 import (
 	"context"
 	"errors"
+	"fmt"
 	"os"
 	"testing"
 	"testing/synctest"
@@ -62,6 +63,7 @@ func TestACheckThatFailedBeforeIsExcusedWhileItLasts(t *testing.T) {
 				err := n.TryGroups(t.Context(), trial)
 				if !test.isKept {
 					require.ErrorContains(t, err, "the fan stands still")
+					require.NotContains(t, err.Error(), "`fan`", "the command may have a secret")
 					return
 				}
 				require.NoError(t, err)
@@ -144,5 +146,22 @@ func TestAContainerThatKeptCrashingIsExcusedUnlessTheTrialTouchesIt(t *testing.T
 			err := n.judgeServices(test.state, []drainer.Result{now})
 			require.Equal(t, test.isExcused, err == nil, "%s: %v", name, err)
 		}
+	}
+}
+
+func TestTheReasonOfAFailedTrialLacksTheOutputOfACheck(t *testing.T) {
+	n := groupNode(t, "")
+	failures := health.Run(t.Context(), []health.Check{{Name: "shop", Reason: "It is closed.", Commands: []string{"echo hunter2; false"}}})
+	failure := checkError{failures[0]}
+	require.EqualError(t, failure, "health check shop: exit status 1 (It is closed.)")
+	for _, hasProjects := range []bool{false, true} {
+		trial := trialOf("web", oneFile("/etc/a", "one"))
+		n.keepLastOutput(trial, time.Now(), fmt.Errorf("not healthy in time: %w", failure), hasProjects)
+		output, _ := ReadLastOutput(n.Root, "web")
+		require.Equal(t, LastOutput{Digest: trial.Documents[0].Digest, Unit: "shop", Text: "hunter2"}, output)
+
+		n.keepLastOutput(trial, time.Now(), nil, hasProjects)
+		_, exists := ReadLastOutput(n.Root, "web")
+		require.False(t, exists)
 	}
 }

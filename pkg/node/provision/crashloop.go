@@ -14,7 +14,7 @@ import (
 	"github.com/corebox-os/corebox/pkg/base/jsonfile"
 )
 
-// This file ends a trial whose unit keeps crashing, and keeps what that unit has printed.
+// This file ends a trial whose unit keeps crashing, and keeps what a failed unit or health check has printed.
 
 const (
 	// maxRestarts is how often systemd may start a unit again in one trial.
@@ -57,41 +57,52 @@ func (from restartCounts) crashLoop(units []unit) error {
 
 func (u unit) isBetweenStarts() bool { return strings.HasPrefix(u.sub, "auto-restart") }
 
-// LastOutput is what a unit has printed in the failed trial of a group's document.
+// LastOutput is what a unit or a health check has printed in the failed trial of a group's document.
 type LastOutput struct {
 	Digest string `json:"digest"`
 	Unit   string `json:"unit"`
 	Text   string `json:"text"`
 }
 
-// ReadLastOutput returns that of a group's last trial on the node with this root, if a unit has failed it.
+// ReadLastOutput returns that of a group's last trial on the node with this root, if a unit or a health check has failed it.
 func ReadLastOutput(root, group string) (o LastOutput, exists bool) {
 	err := jsonfile.Read(filepath.Join(root, outputDir, group), &o)
 	return o, err == nil
 }
 
 // keepLastOutput comes BEFORE the revert, after which the unit's last lines are those of the earlier config.
-func (n *Node) keepLastOutput(t Trial, began time.Time, outcome error) {
-	failure, isOfUnit := errors.AsType[unitError](outcome)
+func (n *Node) keepLastOutput(t Trial, began time.Time, outcome error, hasProjects bool) {
+	o, err := n.outputOf(outcome, began, hasProjects)
 	for _, d := range t.Documents {
-		file := filepath.Join(n.path(outputDir), d.Group)
-		err := os.RemoveAll(file)
-		if err == nil && isOfUnit {
-			err = n.saveOutput(file, LastOutput{Digest: d.Digest, Unit: failure.unit}, began)
-		}
-		if err != nil {
-			n.logf("warning: cannot keep the last output of a unit: %v", err)
-		}
+		o.Digest = d.Digest
+		err = errors.Join(err, saveOutput(filepath.Join(n.path(outputDir), d.Group), o))
+	}
+	if err != nil {
+		n.logf("warning: cannot keep the last output of a unit or a health check: %v", err)
 	}
 }
 
-func (n *Node) saveOutput(file string, o LastOutput, since time.Time) error {
-	// With --unit, systemd's own lines about each restart would push out those of the program.
-	journal, err := n.Output("journalctl", "--quiet", "--no-pager", "--output=cat", "--lines=100", fmt.Sprintf("--since=@%d", since.Unix()), "_SYSTEMD_UNIT="+o.Unit)
-	if err != nil {
-		return err
+// outputOf returns the zero value if there is nothing to keep. A Compose project keeps the output of its own units.
+func (n *Node) outputOf(outcome error, since time.Time, hasProjects bool) (LastOutput, error) {
+	if failure, isOfCheck := errors.AsType[checkError](outcome); isOfCheck && failure.Output != "" {
+		return LastOutput{Unit: failure.Check.Name, Text: lastRun(failure.Output)}, nil
 	}
-	o.Text = lastRun(journal)
+	failure, isOfUnit := errors.AsType[unitError](outcome)
+	if !isOfUnit || hasProjects {
+		return LastOutput{}, nil
+	}
+	// With --unit, systemd's own lines about each restart would push out those of the program.
+	journal, err := n.Output("journalctl", "--quiet", "--no-pager", "--output=cat", "--lines=100", fmt.Sprintf("--since=@%d", since.Unix()), "_SYSTEMD_UNIT="+failure.unit)
+	if err != nil {
+		return LastOutput{}, err
+	}
+	return LastOutput{Unit: failure.unit, Text: lastRun(journal)}, nil
+}
+
+func saveOutput(file string, o LastOutput) error {
+	if o.Unit == "" {
+		return os.RemoveAll(file)
+	}
 	if err := os.MkdirAll(filepath.Dir(file), 0o700); err != nil {
 		return err
 	}

@@ -97,8 +97,8 @@ func (n *Node) TryGroups(ctx context.Context, t Trial) error {
 		err = n.awaitHealth(ctx, state, projects, t.Settle)
 	}
 	projects.Close() // BEFORE a revert
-	if len(state.Projects) == 0 && !t.Restore {
-		n.keepLastOutput(t, began, err)
+	if !t.Restore {
+		n.keepLastOutput(t, began, err, len(state.Projects) > 0)
 	}
 	if err == nil {
 		return nil

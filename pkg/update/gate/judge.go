@@ -41,6 +41,7 @@ const (
 // A result is the state of one thing that a node depends on.
 type result struct {
 	problem  string // "" if it works
+	output   string // of a failed check; only for the journal
 	required bool   // also when the baseline does not know it
 	exempt   bool   // it is not meant to run
 	absent   bool   // it has not failed, but is missing or was not started
@@ -94,6 +95,7 @@ type verdict struct {
 	Reason   string `json:"reason"`
 	Outage   bool   `json:"outage,omitempty"` // an outage elsewhere can explain all of it
 	settling bool   // nothing has failed, but something has only just started
+	output   string // of the failed checks. Every role reads the Reason, so this is only for the journal
 }
 
 func (v verdict) passed() bool { return v.Reason == "" }
@@ -101,7 +103,7 @@ func (v verdict) passed() bool { return v.Reason == "" }
 // judge compares a survey with the baseline.
 func (b Baseline) judge(now survey) verdict {
 	var reasons []string
-	hasFailure := false
+	hasFailure, output := false, ""
 	excused, cutOff := true, b.cutOff(now)
 	for _, name := range slices.Sorted(maps.Keys(now)) {
 		reason := b.regression(name, now[name])
@@ -109,12 +111,15 @@ func (b Baseline) judge(now survey) verdict {
 			continue
 		}
 		reasons = append(reasons, name+": "+reason)
+		if now[name].output != "" {
+			output += "\nthe output of " + name + ": " + now[name].output
+		}
 		hasFailure = hasFailure || now[name].problem != ""
 		needsNetwork := cutOff && mayNeedNetwork(name)
 		explained := needsNetwork || now.excuses(name)
 		excused = excused && explained
 	}
-	return verdict{Reason: strings.Join(reasons, "; "), Outage: excused && len(reasons) > 0, settling: !hasFailure && len(reasons) > 0}
+	return verdict{Reason: strings.Join(reasons, "; "), Outage: excused && len(reasons) > 0, settling: !hasFailure && len(reasons) > 0, output: output}
 }
 
 // regression says what is wrong with something that worked before, or is new and required.

@@ -106,12 +106,12 @@ func (n Node) timeout(b Baseline) time.Duration {
 	return timeout + min(b.StartPeriod, maxAllowance)
 }
 
-// giveUp leaves the verdict for Fail, and returns it as an error.
+// giveUp leaves the verdict for Fail, and returns it as an error for the journal.
 func (n Node) giveUp(ctx context.Context, v verdict) error {
 	v.Reason += n.stuck(ctx)
 	text, err := json.Marshal(v)
 	if err == nil {
 		err = os.WriteFile(n.path(verdictFile), text, 0o644)
 	}
-	return errors.Join(errors.New(v.Reason), err)
+	return errors.Join(errors.New(v.Reason+v.output), err)
 }

@@ -1,7 +1,6 @@
 package gate
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -102,13 +101,20 @@ func (n Node) surveyChecks(ctx context.Context, s survey, b Baseline) {
 	for _, check := range health.Binding(checks) {
 		name := checkPrefix + check.Name
 		if b.requires(name) {
-			s[name] = result{problem: problem(run(ctx, check)), required: true}
+			s[name] = resultOf(run(ctx, check))
 		}
 	}
 }
 
-// run returns the first failure of a check.
-func run(ctx context.Context, check health.Check) error {
+func resultOf(f *health.Failure) result {
+	if f == nil {
+		return result{required: true}
+	}
+	return result{problem: f.Public(), output: f.Output, required: true}
+}
+
+// run returns the first failure of a check, or nil.
+func run(ctx context.Context, check health.Check) *health.Failure {
 	ctx, cancel := context.WithTimeout(ctx, probeTimeout)
 	defer cancel()
 	failures := health.Run(ctx, []health.Check{check})
@@ -116,13 +122,9 @@ func run(ctx context.Context, check health.Check) error {
 		return nil
 	}
 	if errors.Is(ctx.Err(), context.DeadlineExceeded) {
-		return fmt.Errorf("it has not finished in time: %w", ctx.Err())
+		return &health.Failure{Output: failures[0].Output, Err: fmt.Errorf("it has not finished in time: %w", ctx.Err())}
 	}
-	text := cmp.Or(failures[0].Output, failures[0].Err.Error())
-	if check.Reason != "" {
-		text += " (" + check.Reason + ")"
-	}
-	return errors.New(text)
+	return &failures[0]
 }
 
 // surveyStore needs a linearizable read, which proves that this member has rejoined its cluster.

@@ -13,5 +13,6 @@ import (
 func TestASlowCheckIsATimeout(t *testing.T) {
 	ctx, cancel := context.WithTimeout(t.Context(), 50*time.Millisecond)
 	defer cancel()
-	require.ErrorIs(t, run(ctx, health.Check{Commands: []string{"sleep 600"}}), context.DeadlineExceeded)
+	check := health.Check{Commands: []string{"sleep 600"}}
+	require.ErrorIs(t, rejection(check, *run(ctx, check)), context.DeadlineExceeded)
 }

@@ -45,10 +45,21 @@ func validate(ctx context.Context, running, staged string) error {
 	for _, check := range after {
 		failure := run(ctx, check)
 		if failure != nil && !slices.ContainsFunc(before, func(old health.Check) bool { return old.Name == check.Name && run(ctx, old) != nil }) {
-			err = errors.Join(err, fmt.Errorf("%s: %w", check.Name, failure))
+			err = errors.Join(err, rejection(check, *failure))
 		}
 	}
 	return errors.Join(err, ctx.Err())
+}
+
+// rejection has the output, because the release's own validators say there which setting is wrong.
+func rejection(check health.Check, f health.Failure) error {
+	if errors.Is(f.Err, context.DeadlineExceeded) {
+		return fmt.Errorf("%s: %w", check.Name, f.Err)
+	}
+	if f.Output != "" {
+		f.Err = errors.New(f.Output)
+	}
+	return fmt.Errorf("%s: %s", check.Name, f.Public())
 }
 
 func loadValidators(root string) ([]health.Check, error) {

@@ -349,7 +349,7 @@ func TestChecks(t *testing.T) {
 	check := func(text string) func(*host) { return func(h *host) { h.write("/etc/corebox/health.d/shop", text) } }
 	tell(t, []story{
 		{"passes", check("true"), nothing, kept},
-		{"fails", check("true"), check("# Why.\necho oh; false"), "rejected: check shop: oh (Why.)"},
+		{"fails", check("true"), check("# Why.\necho oh; false"), "rejected: check shop: exit status 1 (Why.)"},
 		{"failed before", check("false"), nothing, kept},
 		{"is a script", check("#!/bin/sh\nv=5\ntest x$v != x6"), check("#!/bin/sh\nv=6\ntest x$v != x6"), "rejected: check shop: exit status 1"},
 		{"is a script that failed before", check("#!/bin/sh\nv=6\ntest x$v != x6"), nothing, kept},
@@ -358,6 +358,16 @@ func TestChecks(t *testing.T) {
 		{"becomes advisory", check("true"), check("# advisory\nfalse"), kept},
 		{"is advisory", check("# advisory\ntrue"), check("# advisory\nfalse"), kept},
 	})
+}
+
+func TestOnlyTheJournalGetsTheOutputOfACheck(t *testing.T) {
+	h := newHost(t)
+	h.reboot(h.capture())
+	h.write("/etc/corebox/health.d/shop", "echo hunter2; false")
+	require.ErrorContains(t, h.node().Pass(t.Context(), 0), "the output of check shop: hunter2")
+	wantOutcome(t, h, "rejected: check shop: exit status 1")
+	progress, _ := ReadProgress(h.root)
+	require.Equal(t, "check shop: exit status 1", progress.Reason)
 }
 
 func TestOutages(t *testing.T) {

@@ -123,6 +123,14 @@ func (f Failure) Error() string {
 	return text
 }
 
+// Public describes the failure for the cluster's store, which every role reads. The command and its output may have a secret.
+func (f Failure) Public() string {
+	if f.Check.Reason == "" {
+		return f.Err.Error()
+	}
+	return fmt.Sprintf("%v (%s)", f.Err, f.Check.Reason)
+}
+
 // Run runs every command of every check once and returns those that failed.
 func Run(ctx context.Context, checks []Check) []Failure { return Builtins{}.Run(ctx, checks) }
 

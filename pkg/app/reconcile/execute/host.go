@@ -37,6 +37,8 @@ type Observer interface {
 	Probe(ctx context.Context, c *state.Container) (passes bool, err error)
 	// Output returns a container's last lines, redacted, or "" if they cannot be had.
 	Output(ctx context.Context, c *state.Container) string
+	// CheckOutput returns what a container's last health check has printed, redacted and marked, if it has failed.
+	CheckOutput(c *state.Container) string
 	// LastExit returns the exit code and the output of a container's last exit, as far as they can be had.
 	LastExit(ctx context.Context, c *state.Container) state.Crash
 	// FirstExit is LastExit for the first exit since some time that nobody has asked for.

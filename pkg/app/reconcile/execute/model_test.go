@@ -158,6 +158,13 @@ func (n *node) idle(d time.Duration) {
 
 func (*node) Warnf(string, ...any) {}
 
+func (*node) CheckOutput(c *state.Container) string {
+	if c.Condition != condition.Unhealthy {
+		return ""
+	}
+	return "[its health check] refused\n"
+}
+
 func (n *node) Status(_ context.Context, r spec.Request) (state.Status, error) {
 	if err := n.call(); err != nil {
 		return state.Status{}, err

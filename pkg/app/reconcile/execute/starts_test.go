@@ -29,8 +29,11 @@ func TestAnImportOutlastsItsTrialAndTheRetryWaitsForIt(t *testing.T) {
 	failure := s.try(t.Context(), request)
 	require.ErrorContains(t, failure, "service app is unhealthy")
 	require.Equal(t, errcode.Cause{Code: errcode.Unhealthy, Service: "app"}, errcode.CauseOf(failure))
+	record, err := s.Load()
+	require.NoError(t, err)
+	require.Equal(t, "[its health check] refused\n", record.Trial.Output["app"])
 	importing := s.of("app")[0].start
-	_, err := s.goBack()
+	_, err = s.goBack()
 	require.ErrorContains(t, err, "service app is still migrating or initialising")
 	require.Error(t, s.converge(t.Context(), spec.Recreate))
 	require.ErrorContains(t, s.restartService("app", false, 0), "'docker stop app-1'")

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/corebox-os/corebox/pkg/app/reconcile/decide"
@@ -142,6 +143,9 @@ func (r *run) keepOutput(ctx context.Context, service string) {
 	failed := max(0, slices.IndexFunc(started, func(c *state.Container) bool { return c.Condition != condition.Healthy }))
 	r.noteCrashes(ctx, status)
 	output := health.WithFirstCrash(r.record.Trial, service, r.Host.Output(ctx, started[failed]))
+	if check := r.Host.CheckOutput(started[failed]); check != "" {
+		output = strings.TrimLeft(strings.TrimRight(output, "\n")+"\n"+check, "\n")
+	}
 	if output == r.record.Trial.Output[service] {
 		return
 	}

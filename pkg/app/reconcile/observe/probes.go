@@ -128,6 +128,19 @@ func (o Observer) Output(ctx context.Context, c *state.Container) string {
 	return o.output(ctx, c, 20, "")
 }
 
+// CheckOutput returns what a container's last health check has printed, redacted and marked, if it has failed.
+func (o Observer) CheckOutput(c *state.Container) string {
+	if c.Health == nil || len(c.Health.Log) == 0 {
+		return ""
+	}
+	last := c.Health.Log[len(c.Health.Log)-1]
+	output := strings.TrimSpace(last.Output)
+	if last.ExitCode == 0 || output == "" {
+		return ""
+	}
+	return "[its health check] " + Redact(o.Local, output) + "\n"
+}
+
 // startLag is how long a container may have run before the engine reports its start.
 const startLag = 200 * time.Millisecond
 

@@ -5,6 +5,7 @@ package templater
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -127,6 +128,21 @@ func (j Job) current(content []byte, uid, gid uint32) bool {
 	return err == nil && bytes.Equal(old, content)
 }
 
+// A Rejection is the failure of a CHECK. Its text may have the command's output, which is only for the node's own users.
+type Rejection struct {
+	error
+	Public error // without the output, for the cluster's store
+}
+
+func (j Job) rejection(ofCheck error) Rejection {
+	const format = "CHECK rejects the new %s: %w"
+	public := fmt.Errorf(format, j.Destination, cmp.Or(errors.Unwrap(ofCheck), ofCheck))
+	if j.Mode&0o004 == 0 { // the output may quote the file, and every user can read the error
+		return Rejection{public, public}
+	}
+	return Rejection{fmt.Errorf(format, j.Destination, ofCheck), public}
+}
+
 // install stages the content beside the destination, checks it there, and renames it.
 func (j Job) install(ctx context.Context, content []byte, uid, gid uint32) error {
 	dir, name := filepath.Split(j.Destination)
@@ -157,10 +173,7 @@ func (j Job) install(ctx context.Context, content []byte, uid, gid uint32) error
 		ctx, cancel := context.WithTimeout(ctx, checkTimeout)
 		defer cancel()
 		if err := probe.Run(ctx, []string{"STAGED=" + staged}, "/bin/sh", "-c", j.Check); err != nil {
-			if j.Mode&0o004 == 0 && errors.Unwrap(err) != nil {
-				err = errors.Unwrap(err) // its output may quote a secret, and every user can read the error
-			}
-			return fmt.Errorf("CHECK rejects the new %s: %w", j.Destination, err)
+			return j.rejection(err)
 		}
 	}
 	if err := os.WriteFile(j.Pending, nil, 0o600); err != nil {
