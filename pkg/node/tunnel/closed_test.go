@@ -42,7 +42,7 @@ func TestWhichPairsAreClosedFromTheStart(t *testing.T) {
 		"it has no status yet":          {view: three(down), want: true},
 		"its first status":              {before: Config{}.Following(three(down)), view: three(func(m *Member) { m.Report = &Report{Phase: Starting} }), want: true},
 		"this node joins":               {view: joined(three(unchanged)), want: true},
-		"it joins a peer with 0.10.0":   {view: joined(three(says(Clear))), want: true},
+		"it joins a peer that is open":  {view: joined(three(says(Clear))), want: true},
 		"the peer goes down":            {before: closed, view: three(down), want: true},
 		"the peer falls back":           {before: closed, view: three(says(Clear)), want: true},
 		"this node had fallen back":     {before: inClear(), view: three(says(Broken)), want: true},

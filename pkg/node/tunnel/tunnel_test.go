@@ -42,7 +42,7 @@ func handshakes(keys ...string) map[string]Counter {
 	return counters
 }
 
-// inClear is what release 0.10.0 has stored for private addresses without a handshake.
+// inClear is what an earlier release has stored for private addresses without a handshake.
 func inClear() Config {
 	return Config{Port: FirstPort, Peers: []Peer{{Name: "n2", MachineID: "2"}, {Name: "n3", MachineID: "3"}}}
 }
