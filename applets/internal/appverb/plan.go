@@ -3,6 +3,7 @@ package appverb
 import (
 	"cmp"
 	"encoding/json"
+	"slices"
 	"strings"
 
 	ucli "github.com/urfave/cli/v2"
@@ -10,7 +11,6 @@ import (
 	"github.com/corebox-os/corebox/applets/internal/ctl"
 	"github.com/corebox-os/corebox/pkg/app/client/apps"
 	"github.com/corebox-os/corebox/pkg/app/client/plan"
-	"github.com/corebox-os/corebox/pkg/base/lists"
 	"github.com/corebox-os/corebox/pkg/base/series"
 	"github.com/corebox-os/corebox/pkg/node/change"
 )
@@ -58,7 +58,7 @@ func (c *Command) printServices(ctx *ucli.Context, planned *apps.Change) error {
 // PrintPlanAsJSON takes the plan of a dry run.
 func (c *Command) PrintPlanAsJSON(planned *apps.Change) error {
 	p := planned.Config
-	risks := lists.Map(planned.Risks, func(risk plan.Risk) string { return risk.Text(c.Words, planned.Application) })
+	risks, notes := planned.RiskTexts(c.Words), slices.Concat(planned.Notes(), planned.NoteTexts(c.Words))
 	return json.NewEncoder(c.Out).Encode(struct {
 		Nodes    map[string][]string `json:"nodes"`
 		Changes  []map[string]string `json:"changes"`
@@ -70,6 +70,6 @@ func (c *Command) PrintPlanAsJSON(planned *apps.Change) error {
 		Notes    []string            `json:"notes,omitempty"`
 	}{
 		map[string][]string{"join": p.Join, "change": p.Change, "leave": p.Leave},
-		ctl.ChangeRows(p.Changes), ctl.ChangeRows(p.Gained), ctl.ChangeRows(p.Lost), planned.Services, planned.Lines, risks, planned.Notes(),
+		ctl.ChangeRows(p.Changes), ctl.ChangeRows(p.Gained), ctl.ChangeRows(p.Lost), planned.Services, planned.Lines, risks, notes,
 	})
 }

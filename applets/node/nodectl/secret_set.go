@@ -30,6 +30,7 @@ import (
 	"github.com/corebox-os/corebox/pkg/cluster/secret"
 	"github.com/corebox-os/corebox/pkg/control/rollout"
 	"github.com/corebox-os/corebox/pkg/model/project"
+	"github.com/corebox-os/corebox/pkg/model/standin"
 )
 
 // noNodes is a selector that no node can match, because a node's name has no capitals.
@@ -70,6 +71,9 @@ func (c secretVerbs) set(ctx *ucli.Context) error {
 		if err != nil {
 			return err
 		}
+	}
+	if err := standin.CheckSecret(value); err != nil {
+		return cli.Cannot("store", cmp.Or(ctx.String("file"), "the value"), err)
 	}
 	var users []apps.SecretUser
 	if ctx.IsSet("selector") || ctx.Bool("no-nodes") {
@@ -128,14 +132,14 @@ func (c secretVerbs) set(ctx *ucli.Context) error {
 		}
 		return c.awaitDelivery(ctx.Context, a, spec, ctx.Duration("timeout"))
 	}
-	i := plan.Intent{Verb: plan.Rotate, Secret: name, DryRun: ctx.Bool("dry-run"), NoWait: ctx.Bool("no-wait")}
+	i := plan.Intent{Verb: plan.Rotate, Secret: name, DryRun: ctx.Bool("dry-run"), NoWait: ctx.Bool("no-wait"), Yes: ctx.Bool("yes"), KeepsValue: ctx.Bool("keep-value")}
 	if i.DryRun {
 		if err := asOperator(ctx, store); !errors.Is(err, errOnlyChecked) {
 			return err
 		}
 	}
 	return newGroupVerbs(c.Call, nil).WithClient(ctx, func(client *apps.Client) error {
-		return client.Around(ctx.Context, i, func() error { return asOperator(ctx, store) })
+		return client.SetSecret(ctx.Context, i, value, func() error { return asOperator(ctx, store) })
 	})
 }
 

@@ -21,6 +21,7 @@ import (
 
 	"github.com/corebox-os/corebox/pkg/base/cron"
 	"github.com/corebox-os/corebox/pkg/model/project"
+	"github.com/corebox-os/corebox/pkg/model/standin"
 	"github.com/corebox-os/corebox/pkg/node/config/document"
 )
 
@@ -235,6 +236,9 @@ func (d *draft) readCredential(value string) ([]byte, error) {
 	text, err := os.ReadFile(value)
 	if err != nil {
 		return nil, fmt.Errorf("%w; give a path relative to the project, or the text itself", errors.Unwrap(err))
+	}
+	if err := standin.CheckSecret(text); err != nil {
+		return nil, fmt.Errorf("%s: %w", value, err) // the name of a file that exists is no secret
 	}
 	d.trail.files[value] = text
 	return text, nil

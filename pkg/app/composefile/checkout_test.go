@@ -199,3 +199,41 @@ func TestAPastedSelectorNamesItsOddSpace(t *testing.T) {
 	_, err := readCheckout(t, project.Checkout{}, map[string]string{"compose.yaml": "services: {web: {image: web}}\nx-corebox:\n  selector:\u00a0role=web\n"})
 	require.ErrorContains(t, err, "x-corebox has a no-break or zero-width space")
 }
+
+func TestNeitherAPointerNorACiphertextIsContent(t *testing.T) {
+	const sealed = "ENC[AES256_GCM,data:Zm9v,iv:YmFy,tag:YmF6,type:str]"
+	const sealedFile = "PASSWORD=" + sealed + "\nsops_mac=" + sealed + "\n"
+	pointer := "version https://git-lfs.github.com/spec/v1\noid sha256:" + strings.Repeat("0", 64) + "\nsize 5\n"
+	const withSecret = "services: {web: {image: web, secrets: [key]}}\nsecrets: {key: {file: key.pem}}"
+	for _, c := range []struct{ compose, file, text, want string }{
+		{"services: {web: {image: web, volumes: ['./www:/www']}}", "www/logo.png", pointer, "Git LFS"},
+		{"services: {web: {image: web, configs: [site]}}\nconfigs: {site: {file: site.conf}}", "site.conf", pointer, "Git LFS"},
+		{withSecret, "key.pem", pointer, "Git LFS"},
+		{"services: {web: {image: web, env_file: web.env}}", "web.env", pointer, "Git LFS"},
+		{"include: [other.yaml]", "other.yaml", pointer, "Git LFS"},
+		{"", "compose.yaml", pointer, "Git LFS"},
+		{withSecret, "key.pem", `{"data": "` + sealed + `"}`, "SOPS"},
+		{"services: {web: {image: web, environment: {A: '${PASSWORD}'}}}", ".env", sealedFile, "SOPS"},
+		{"services: {web: {image: web, env_file: web.env}}", "web.env", sealedFile, "SOPS"},
+		{"services: {web: {image: web, env_file: web.env}}", "web.env", "{\n\t\"data\": \"" + sealed + "\"\n}\n", "SOPS"},
+	} {
+		files := map[string]string{"compose.yaml": c.compose}
+		files[c.file] = c.text
+		_, err := readCheckout(t, project.Checkout{}, files)
+		require.ErrorContains(t, err, c.want, c.file)
+		require.ErrorContains(t, err, c.file)
+	}
+
+	replaced := project.Checkout{Secrets: map[string][]byte{project.VariablesSecret(testReader(t, project.LoadRequest{}).request.Group, "web.env"): []byte("PASSWORD=plain")}}
+	loaded, err := readCheckout(t, replaced, map[string]string{"compose.yaml": "services: {web: {image: web, env_file: web.env}}", "web.env": sealedFile})
+	require.NoError(t, err, "the cluster's secret replaces the ciphertext")
+	require.Equal(t, map[string]string{"PASSWORD": "plain"}, loaded.Services[0].Environment())
+}
+
+func TestTheDefinitionsShowAMissingSource(t *testing.T) {
+	loaded, err := readCheckout(t, project.Checkout{}, map[string]string{"www/index.html": "", "compose.yaml": `services:
+  web: {image: web, volumes: ["./www:/www:ro", "./certs:/certs:ro", "./site.conf:/site.conf", "./cache:/cache", "./uploads/small:/small:ro"]}
+  worker: {image: web, volumes: ["./uploads:/uploads"]}`})
+	require.NoError(t, err)
+	require.Equal(t, []string{"./certs", "./site.conf"}, loaded.Services[0].MissingSources(loaded.Services))
+}

@@ -15,6 +15,7 @@ import (
 
 	"github.com/corebox-os/corebox/pkg/base/lists"
 	"github.com/corebox-os/corebox/pkg/model/project"
+	"github.com/corebox-os/corebox/pkg/model/standin"
 )
 
 // onNode returns how a node's compose.yaml refers to a path below project.FilesDir.
@@ -178,7 +179,7 @@ func (d *draft) takeRelative(m *types.ServiceVolumeConfig, written string) error
 	case errors.Is(err, fs.ErrNotExist) && m.Bind != nil && !bool(m.Bind.CreateHostPath):
 		return fmt.Errorf("cannot mount %s: it does not exist", written)
 	case errors.Is(err, fs.ErrNotExist): // the node makes an empty directory, as one host would
-		if m.ReadOnly || path.Ext(path.Base(name)) != "" {
+		if project.NeedsSource(name, m.ReadOnly) {
 			d.warnf("service %s: %s does not exist, so it becomes an empty directory on the node, unless that has it already", d.Name, written)
 		}
 		if !m.ReadOnly {
@@ -192,7 +193,7 @@ func (d *draft) takeRelative(m *types.ServiceVolumeConfig, written string) error
 	}
 	isEmptyFile := info.Mode().IsRegular() && info.Size() == 0 // such as Traefik's acme.json
 	isData := !m.ReadOnly && (info.IsDir() || isEmptyFile || project.IsDatabaseFile(name))
-	if err := d.pack(source, name, info, isData); err != nil && isData {
+	if err := d.pack(source, name, info, isData); err != nil && isData && !errors.Is(err, standin.ErrPointer) {
 		const format = "cannot send %s to the nodes: %w; if it is a copy of data that another host has, take it out of the project, and move that data in with --adopt ssh://HOST"
 		return fmt.Errorf(format, written, err)
 	} else if err != nil {

@@ -16,6 +16,7 @@ import (
 
 	"github.com/corebox-os/corebox/pkg/base/hostfile"
 	"github.com/corebox-os/corebox/pkg/model/project"
+	"github.com/corebox-os/corebox/pkg/model/standin"
 )
 
 func tooLarge() error {
@@ -107,6 +108,13 @@ func (d *draft) packFile(source, name string, mode fs.FileMode) error {
 	data, err := os.ReadFile(source)
 	if err != nil {
 		return err
+	}
+	check := standin.CheckContent
+	if strings.HasPrefix(name, "secrets/") {
+		check = standin.CheckSecret
+	}
+	if err := check(data); err != nil {
+		return fmt.Errorf("%s: %w", source, err)
 	}
 	if d.isEnvFile(source) {
 		d.hideValuesOf(data)

@@ -10,6 +10,7 @@ import (
 	"io/fs"
 	"maps"
 	"os"
+	"slices"
 	"strings"
 	"time"
 	"unicode/utf8"
@@ -21,6 +22,7 @@ import (
 
 	"github.com/corebox-os/corebox/pkg/base/cli"
 	"github.com/corebox-os/corebox/pkg/base/lists"
+	"github.com/corebox-os/corebox/pkg/model/standin"
 	"github.com/corebox-os/corebox/pkg/node/config/document"
 )
 
@@ -47,7 +49,7 @@ func readLimited(name string) ([]byte, error) {
 	if len(text) > maxInput {
 		return nil, fmt.Errorf("it is larger than %d MiB", maxInput>>20)
 	}
-	return text, err
+	return text, cmp.Or(err, standin.CheckContent(text))
 }
 
 // isStream reports whether a name is a pipe or a device, which can block, and can be read only once.
@@ -136,6 +138,9 @@ func (r *reader) readVariables(ctx context.Context, outer types.Mapping, files [
 			return nil, err
 		}
 		err = parse(text, file, own, lookup)
+		if err := checkPlaintext(file.Path, text, own, err == nil); err != nil && !r.request.Identify { // a status needs only the project's name
+			return nil, err
+		}
 		if err := r.checkInserted(err); err != nil {
 			return nil, err
 		}
@@ -146,6 +151,23 @@ func (r *reader) readVariables(ctx context.Context, outer types.Mapping, files [
 		}
 	}
 	return own, nil
+}
+
+// checkPlaintext goes by the values of a file that was parsed, because the cluster's secret may replace its ciphertexts.
+func checkPlaintext(file string, text []byte, values types.Mapping, isParsed bool) error {
+	if !isParsed {
+		if err := standin.CheckSecret(text); err != nil {
+			return cli.Cannot("read", file, err)
+		}
+		return nil
+	}
+	delete(values, "sops_mac") // the checksum of the file, and no variable
+	for _, variable := range slices.Sorted(maps.Keys(values)) {
+		if err := standin.CheckSecret([]byte(values[variable])); err != nil {
+			return fmt.Errorf("%s: cannot use the value of %s: %w", file, variable, err)
+		}
+	}
+	return nil
 }
 
 func notUTF8(file, variable string) error {
@@ -244,5 +266,6 @@ func (r *reader) readContainerFiles(ctx context.Context, c *types.ContainerSpec)
 			c.Labels = c.Labels.Add(label, value)
 		}
 	}
+	err = cmp.Or(err, checkPlaintext("environment", nil, c.Environment.ToMapping(), true))
 	return cmp.Or(err, r.dollars.checkAll(c.Environment.ToMapping()), r.dollars.checkAll(c.Labels))
 }

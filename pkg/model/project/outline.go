@@ -81,6 +81,7 @@ type Problem struct {
 	Service string `json:"service"`
 	Text    string `json:"text"`            // completes the sentence "service NAME ...", and has the fix
 	Fatal   bool   `json:"fatal,omitempty"` // the turn would fail
+	IsRisk  bool   `json:"risk,omitempty"`  // the turn would go on, so the plan needs consent
 }
 
 // A PlannedStep is the Step of a service, with its description.

@@ -83,6 +83,37 @@ func (s Service) WritableFiles() (names []string) {
 	return names
 }
 
+// NeedsSource reports whether a relative mount is of no use as an empty directory. Any other is for data that is yet to be written.
+func NeedsSource(source string, isReadOnly bool) bool { return isReadOnly || path.Ext(source) != "" }
+
+// MissingSources returns the relative mounts that need a source, that the project lacks, and that no other service fills.
+func (s Service) MissingSources(all []Service) (names []string) {
+	for _, m := range s.VolumeEntries() {
+		shipped, isRelative := strings.CutPrefix(m.Source, "./"+FilesDir+"/")
+		if !isRelative || !NeedsSource(shipped, m.ReadOnly) || s.LacksFiles() {
+			continue
+		}
+		name := asWritten(m.Source)
+		overlaps := func(data string) bool { return contains(path.Clean(data), name) || contains(name, path.Clean(data)) }
+		isFilled := slices.ContainsFunc(all, func(other Service) bool {
+			isSameMount := other.Name == s.Name && !m.ReadOnly
+			return !isSameMount && slices.ContainsFunc(other.Data, overlaps)
+		})
+		if !isFilled && !slices.ContainsFunc(s.Files, func(f File) bool { return f.Path == shipped }) {
+			names = append(names, spelled(name))
+		}
+	}
+	return names
+}
+
+// spelled returns a result of asWritten as a service's Data has it.
+func spelled(name string) string {
+	if contains(".", name) {
+		return "./" + name
+	}
+	return name
+}
+
 // ShipsInto reports whether the project fills one of the service's directories, so that the service need never have written to it.
 func (s Service) ShipsInto(data string) bool {
 	if !strings.HasPrefix(data, ".") {

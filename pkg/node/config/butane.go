@@ -9,6 +9,7 @@ import (
 
 	"github.com/coreos/ignition/v2/config/v3_5/types"
 
+	"github.com/corebox-os/corebox/pkg/model/standin"
 	"github.com/corebox-os/corebox/pkg/node/config/document"
 )
 
@@ -104,6 +105,9 @@ func (l *loader) local(n *node) string {
 	data, err := fs.ReadFile(l.Files, name)
 	if err != nil {
 		l.Errorf(n.At, "%v", err)
+	}
+	if err := standin.CheckNodeFile(data); err != nil {
+		l.Errorf(n.At, "cannot embed %s: %v", name, err)
 	}
 	l.content += len(data)
 	return string(data)

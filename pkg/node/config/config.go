@@ -13,6 +13,7 @@ import (
 	"github.com/coreos/ignition/v2/config/merge"
 	"github.com/coreos/ignition/v2/config/v3_5/types"
 
+	"github.com/corebox-os/corebox/pkg/model/standin"
 	"github.com/corebox-os/corebox/pkg/node/config/document"
 	"github.com/corebox-os/corebox/pkg/node/internal/network"
 )
@@ -199,6 +200,9 @@ func (l *loader) parse(name string, text []byte) *Config {
 	c := emptyConfig(name)
 	start := c.At("")
 	plain, err := unwrap(text)
+	if err == nil {
+		err = standin.CheckContent(plain)
+	}
 	if err != nil {
 		l.Errorf(start, "%v", err)
 		return c

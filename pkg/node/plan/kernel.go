@@ -29,7 +29,7 @@ func (p *planner) kernelArguments() {
 			p.Warnf(at, "%s has no effect: %s", argument, reason)
 		}
 		if closesSSH(argument) {
-			p.Warnf(at, "nobody can log in over SSH after a boot with %s", argument)
+			p.Lockoutf(at, "nobody can log in over SSH after a boot with %s", argument)
 		}
 	}
 	name := "50-config.json"

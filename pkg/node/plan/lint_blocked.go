@@ -19,13 +19,13 @@ func (p *planner) lintBlockedLogin(at position, name string, e change.Entry) {
 	isProfile := name == "/etc/profile" || path.Dir(name) == "/etc/profile.d" || isOwnProfile
 	switch {
 	case name == "/etc/nologin", name == "/run/nologin":
-		p.Warnf(at, "nobody but root can log in while %s exists", name)
+		p.Lockoutf(at, "nobody but root can log in while %s exists", name)
 	case isMask(e) && unit == "systemd-user-sessions.service":
-		p.Warnf(at, "nobody but root can log in: %s is what permits logins at each boot", unit)
+		p.Lockoutf(at, "nobody but root can log in: %s is what permits logins at each boot", unit)
 	case isMask(e) && slices.Contains([]string{"multi-user.target", "basic.target", "sysinit.target", "corebox.target"}, unit):
-		p.Warnf(at, "nobody can log in: the boot cannot reach sshd without %s", unit)
+		p.Lockoutf(at, "nobody can log in: the boot cannot reach sshd without %s", unit)
 	case unit == "default.target" && slices.Contains([]string{"rescue.target", "emergency.target"}, path.Base(string(e.Data))):
-		p.Warnf(at, "nobody can log in: %s starts no sshd", path.Base(string(e.Data)))
+		p.Lockoutf(at, "nobody can log in: %s starts no sshd", path.Base(string(e.Data)))
 	case isProfile && e.Kind == change.File && endsLogin(e.Data):
 		p.Warnf(at, "%s ends every login shell that reads it; use 'return' in place of 'exit'", name)
 	case configuredBy(name) == unitDir+"sshd.service" && e.Kind == change.File:
@@ -35,7 +35,7 @@ func (p *planner) lintBlockedLogin(at position, name string, e change.Entry) {
 		allowed := slices.DeleteFunc(settings.Words("Service", "IPAddressAllow"), isLoopback)
 		deniesAll := slices.Contains(settings.Words("Service", "IPAddressDeny"), "any") && len(allowed) == 0
 		if isolated || deniesAll {
-			p.Warnf(at, "nobody can log in: this cuts sshd off from the network")
+			p.Lockoutf(at, "nobody can log in: this cuts sshd off from the network")
 		}
 	}
 }
@@ -56,11 +56,11 @@ func (p *planner) lintSSHDReach(at position, settings sshconfig.Config) {
 	})
 	switch {
 	case !admitsOutside:
-		p.Warnf(at, "nobody can log in from another host: AllowUsers has only loopback addresses")
+		p.Lockoutf(at, "nobody can log in from another host: AllowUsers has only loopback addresses")
 	case !listensOnOwn:
-		p.Warnf(at, "nobody can log in: the config gives the node none of the addresses of ListenAddress")
+		p.Lockoutf(at, "nobody can log in: the config gives the node none of the addresses of ListenAddress")
 	case !slices.ContainsFunc(settings.Every("forcecommand"), isNotSFTP) && settings.Global().Is("forcecommand", "internal-sftp"):
-		p.Warnf(at, "nobody gets a shell: ForceCommand applies to all users; put it below a Match line")
+		p.Lockoutf(at, "nobody gets a shell: ForceCommand applies to all users; put it below a Match line")
 	}
 }
 

@@ -159,7 +159,7 @@ func (p *planner) lintNetwork() {
 		case !needsNone:
 			p.Warnf(f.at, "%s gives no address to what it matches, and the default of DHCP does not apply beside it; add DHCP=yes or Address=, or DHCP=no if that is intended", f.name)
 		case !addressed && f.takesFirstCard() && !lacksDevice(f):
-			p.Warnf(f.at, "nobody can log in: %s leaves the first card without an address, and no other file gives one", f.name)
+			p.Lockoutf(f.at, "nobody can log in: %s leaves the first card without an address, and no other file gives one", f.name)
 		case f.Last("Network", "Gateway") != "" && !f.staysDown():
 			p.Warnf(f.at, "%s has a gateway, and gives no address to what it matches", f.name)
 		}

@@ -36,18 +36,18 @@ func (p *planner) lintLockout() {
 		return
 	}
 	for _, i := range keyed {
-		p.Warnf(p.entry("passwd.users", i)("shell"), "nobody can log in: %s has a key but no shell", users[i].Name)
+		p.Lockoutf(p.entry("passwd.users", i)("shell"), "nobody can log in: %s has a key but no shell", users[i].Name)
 	}
 	core := slices.IndexFunc(users, func(u types.PasswdUser) bool { return u.Name == config.DefaultUser && u.Shell != nil })
 	if core >= 0 && len(keyed) == 0 && !p.hasShell(config.DefaultUser) {
-		p.Warnf(p.entry("passwd.users", core)("shell"), "nobody can log in: %s has no shell, and no other user has an SSH key", config.DefaultUser)
+		p.Lockoutf(p.entry("passwd.users", core)("shell"), "nobody can log in: %s has no shell, and no other user has an SSH key", config.DefaultUser)
 	}
 	for _, i := range withPassword {
 		p.Warnf(p.entry("passwd.users", i)("passwordHash"), "the password works only on the console: SSH needs a key, and the config has none; add ssh_authorized_keys")
 	}
 	for _, i := range deleted {
 		if users[i].Name == config.DefaultUser {
-			p.Warnf(p.entry("passwd.users", i)("shouldExist"), "nobody can log in: no other user has an SSH key")
+			p.Lockoutf(p.entry("passwd.users", i)("shouldExist"), "nobody can log in: no other user has an SSH key")
 		}
 	}
 }
@@ -89,7 +89,7 @@ func (p *planner) lintSSHUnits() {
 		at := p.entry("systemd.units", i)("name")
 		switch serviceOff := serviceSet && !service; {
 		case socket && serviceOff:
-			p.Warnf(at, "nobody can log in: sshd.service is turned off, and there is no sshd.socket")
+			p.Lockoutf(at, "nobody can log in: sshd.service is turned off, and there is no sshd.socket")
 		case !socket && !serviceSet:
 			p.Warnf(at, "the SSH server still runs: it is sshd.service")
 		}
@@ -114,7 +114,7 @@ func (p *planner) lintWayIn() {
 			at, isOff = p.entry("systemd.units", listed)("name"), true
 		}
 		if isOff {
-			p.Warnf(at, "nobody can log in: %s is turned off, and no user has a password for the console", name)
+			p.Lockoutf(at, "nobody can log in: %s is turned off, and no user has a password for the console", name)
 		}
 	}
 }

@@ -7,10 +7,10 @@
 package apps
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
-	"slices"
 	"time"
 
 	clientv3 "go.etcd.io/etcd/client/v3"
@@ -25,6 +25,7 @@ import (
 	"github.com/corebox-os/corebox/pkg/cluster/local"
 	"github.com/corebox-os/corebox/pkg/cluster/registry"
 	"github.com/corebox-os/corebox/pkg/control/rollout"
+	"github.com/corebox-os/corebox/pkg/model/gitsource"
 )
 
 // A Client serves one command, on one cluster. Set all its exported fields.
@@ -91,7 +92,7 @@ func (c *Client) open(ctx context.Context, applications ...string) (*catalog.Cat
 		return nil, err
 	}
 	groups.Context, groups.Words, groups.Warn = c.Context, c.Words, c.Warn
-	groups.Uploaded = c.Progress
+	groups.Uploaded, groups.IsFollowing = c.Progress, gitsource.IsCommitAuthor(c.Author)
 	return groups, nil
 }
 
@@ -175,8 +176,13 @@ func (c *Client) Around(ctx context.Context, i plan.Intent, act func() error) er
 	if i.DryRun {
 		return err
 	}
-	if c.Ask != nil && slices.ContainsFunc(changes, func(change *Change) bool { return change.Asks(i) }) && !c.Ask() {
-		return plan.ErrDeclined
+	var consent plan.Consent
+	for _, change := range changes {
+		own := change.Consent(i)
+		consent = plan.Consent{Asks: consent.Asks || own.Asks, Risk: cmp.Or(consent.Risk, own.Risk)}
+	}
+	if err := consent.Obtain(c.Ask); err != nil {
+		return err
 	}
 	began := time.Now()
 	if failure := act(); failure != nil {

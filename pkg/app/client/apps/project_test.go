@@ -42,6 +42,7 @@ type file struct {
 	Volume, Repository     string // of db
 	Domain, Port, Password string // of web
 	Script                 string // the content of a file that db mounts
+	Pages                  string // the names of the files that web has in ./www
 	HasFiles               bool   // web can write to a file of the project
 	HasUploads             bool   // web and cron each write to a volume of their own, and to a common one
 	IsOpened               bool   // it has 'x-corebox: {confined: false}'
@@ -201,6 +202,9 @@ func (f file) web(group string) project.Service {
 	s := service("web", f.Web)
 	s.Secrets = map[string]string{"token": "token"}
 	projecttest.Set(&s, "environment", encode(map[string]string{"PASSWORD": f.Password}))
+	for page := range strings.FieldsSeq(f.Pages) {
+		s.Files = append(s.Files, project.File{Path: "project/www/" + page, Mode: 0o644, Data: []byte(page)})
+	}
 	if f.HasFiles {
 		projecttest.Set(&s, "volumes", []byte(`[{"type": "bind", "source": "./site.db", "target": "/data"}]`))
 	}

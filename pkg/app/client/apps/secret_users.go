@@ -1,10 +1,15 @@
 package apps
 
 import (
+	"bytes"
 	"context"
 	"fmt"
 	"maps"
 	"slices"
+	"strings"
+	"time"
+
+	"github.com/dustin/go-humanize/english"
 
 	"github.com/corebox-os/corebox/pkg/app/client/catalog"
 	"github.com/corebox-os/corebox/pkg/app/client/facts"
@@ -20,6 +25,44 @@ type SecretUser struct {
 	Nodes []string // that need the secret for it
 	// Remedy says how to end the need, if a deploy without the secret does not.
 	Remedy string
+}
+
+// SetSecret shows what a value does to the applications, and then has store store it. See Around.
+func (c *Client) SetSecret(ctx context.Context, i plan.Intent, value []byte, store func() error) error {
+	brief, cancel := context.WithTimeout(ctx, 10*time.Second)
+	defer cancel()
+	if !i.KeepsValue && c.reader().NeedCatalog(brief) == nil { // Around reports that failure
+		before := c.groups().SecretValue(brief, i.Secret)
+		i.KeepsValue = bytes.Equal(before, value)
+		c.showRedeploys(brief, i.Secret, before, value)
+	}
+	return c.Around(ctx, i, store)
+}
+
+// showRedeploys names the followed projects that take variables from a secret. Their own plans need the consent.
+func (c *Client) showRedeploys(ctx context.Context, secret string, before, after []byte) {
+	groups := c.groups()
+	for _, name := range slices.Sorted(maps.Keys(groups.Followed.Groups)) {
+		if !strings.HasPrefix(secret, project.VariablesSecret(name, "")) || !slices.Contains(groups.VariablesSecrets(ctx, name), secret) {
+			continue
+		}
+		now, err := groups.StateAt(ctx, name, groups.InEffect(name))
+		if err != nil {
+			c.Warn(fmt.Sprintf("%s takes variables from this secret, and may be deployed again: %v", name, err))
+			continue
+		}
+		r := now.RedeployFor(before, after, groups.InsertedVariables(ctx, name))
+		switch {
+		case len(r.Services) > 0:
+			c.Say(fmt.Sprintf("%s: the cluster deploys %s again, with the new %s", name, english.WordSeries(r.Services, "and"), english.WordSeries(r.Variables, "and")))
+		case len(r.Variables) > 0:
+			c.Say(fmt.Sprintf("%s: the cluster deploys the services again that use %s", name, english.WordSeries(r.Variables, "or")))
+		}
+		c.showFindings(name+": ", r.Plan)
+		if len(r.Plan.Risks) > 0 {
+			c.Say(name + ": that deploy waits for consent; 'nodectl follow' shows how to give it")
+		}
+	}
 }
 
 // SecretUsers returns what needs a secret, also while it is stopped.

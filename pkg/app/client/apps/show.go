@@ -41,7 +41,7 @@ func (c *Client) Show(change *Change) error {
 	}
 	c.sayEach("", found.Notes)
 	c.warnOfFollowed(change)
-	c.ShowWarnings(change)
+	c.warnEach(plan.Sentences(change.Lines, func(line plan.Line) bool { return line.Step == nil && !line.Fatal && !line.IsRisk }))
 	isShown := func(line plan.Line) bool {
 		if line.Step == nil {
 			return false
@@ -95,7 +95,7 @@ func (c *Client) showUnsaved(change *Change) {
 	}
 }
 
-// ShowWarnings prints only the warnings of the nodes, for a caller that prints the plan as JSON.
+// ShowWarnings prints only the warnings of the nodes, for a caller that prints no findings as text.
 func (c *Client) ShowWarnings(change *Change) {
 	c.warnEach(plan.Sentences(change.Lines, func(line plan.Line) bool { return line.Step == nil && !line.Fatal }))
 }

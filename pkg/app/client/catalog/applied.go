@@ -29,6 +29,10 @@ type Applied struct {
 	Hold []string `json:"hold,omitempty"`
 	// Commits has the commit that each revision of the history was stored from, by number.
 	Commits map[int]plan.Commit `json:"commits,omitempty"`
+	// CommitDigest is the config that the last commit has had, also if that was no new revision. FollowedDigest is the same
+	// for the last commit that the cluster has fetched itself.
+	CommitDigest   string `json:"commitDigest,omitempty"`
+	FollowedDigest string `json:"followedDigest,omitempty"`
 	// IsDisowned says that another command has created the group, and no directory has taken it over since.
 	IsDisowned bool `json:"disowned,omitempty"`
 }
@@ -65,6 +69,12 @@ func (c *Catalog) originWrites(ctx context.Context, d Draft, history []rollout.R
 	}
 	if d.Declaration != nil {
 		next = next.after(*d.Declaration, d.Number, history)
+	}
+	if d.Declaration != nil && d.Declaration.Commit.ID != "" {
+		next.CommitDigest = d.Digest
+		if c.IsFollowing {
+			next.FollowedDigest = d.Digest
+		}
 	}
 	if d.heldByFile != nil {
 		next.Hold = *d.heldByFile

@@ -33,6 +33,8 @@ type Catalog struct {
 	Words advice.Words
 	// Warn, if set, is told what an operator may not expect of a Compose project.
 	Warn func(text string)
+	// IsFollowing says that the directories are checkouts of the followed repository, and so have only what is in Git.
+	IsFollowing bool
 	// Uploaded, if set, is told the progress of a long upload of images and files.
 	Uploaded func(bytes, total int64)
 

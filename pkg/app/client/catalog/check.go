@@ -83,6 +83,24 @@ func (c *Catalog) warningsBeside(d Draft, others []Draft) []document.Problem {
 	})
 }
 
+// NewLockouts returns the warnings of a config that nobody can log in, unless the config in effect has them too.
+func (c *Catalog) NewLockouts(ctx context.Context, d Draft) (messages []string) {
+	d.warnings = slices.DeleteFunc(slices.Clone(d.warnings), func(w document.Problem) bool { return !w.LocksOut })
+	if len(d.warnings) == 0 {
+		return nil
+	}
+	var known document.Report
+	if now, _ := c.stored(ctx, d.Group, c.InEffect(d.Group)); now.isConfig() { // a new revision may repair one that cannot be read
+		provision.NewModel(c.applets).Put(d.Group, now.document(), &known)
+	}
+	for _, w := range c.warningsBeside(d, c.configsInEffect(ctx)) {
+		if !slices.ContainsFunc(known.Problems(), func(p document.Problem) bool { return p.Message == w.Message }) {
+			messages = append(messages, w.Message)
+		}
+	}
+	return messages
+}
+
 func (d Draft) document() provision.Document { return provision.Document{Name: d.Group, Text: d.Text} }
 
 // stored returns a revision with its config.

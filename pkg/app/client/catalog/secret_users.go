@@ -33,6 +33,12 @@ func (c *Catalog) UnitsUsing(ctx context.Context, secretName string) (map[string
 	return nodes, nil
 }
 
+// InsertedVariables returns the variables that the files of a project in effect refer to, or nil if that is not known.
+func (c *Catalog) InsertedVariables(ctx context.Context, group string) map[string]string {
+	inputs, _ := c.inputsAt(ctx, group, c.InEffect(group)) // Err has a failure of the store
+	return inputs.Variables
+}
+
 // NodesWithSecret returns the nodes that are up and get a secret.
 func (c *Catalog) NodesWithSecret(ctx context.Context, secretName string) (nodes []registry.Node, err error) {
 	index, err := c.secretIndex(ctx, secretName)

@@ -24,6 +24,7 @@ func (r *Reader) Observe(ctx context.Context, c *Change) (err error) {
 	}
 	if len(c.Now.Services)+len(c.Wanted.Services) == 0 { // a config for nodes
 		if c.IsRevision {
+			c.Lockouts, c.LostNodeFiles = r.Catalog.NewLockouts(ctx, c.Project.Draft), r.Catalog.LostQuadletFiles(ctx, c.Project.Draft)
 			err = r.previewConfig(ctx, c)
 		}
 		return cmp.Or(r.Catalog.Err(), err)
@@ -105,6 +106,7 @@ func (r *Reader) ReadStates(ctx context.Context, c *Change) (err error) {
 	if c.IsRevision && c.Wanted.Revision.Digest != c.Now.Revision.Digest {
 		c.Earlier = append(c.Earlier, r.Catalog.KeptServices(ctx, name)...) // a second try of a failed deploy goes back to nothing
 		r.readLastImages(ctx, c)
+		c.Committed = r.Catalog.CommittedFiles(ctx, c.Project.Draft)
 	}
 	return r.readBackups(ctx, c)
 }
@@ -231,7 +233,7 @@ func (r *Reader) askNodes(ctx context.Context, c *Change) error {
 				c.Lines = append(c.Lines, plan.Line{Node: response.Node, Service: s.Service, Text: s.Text, Step: s.Step})
 			}
 			if p := reply.Problem; p != nil {
-				c.Lines = append(c.Lines, plan.Line{Node: response.Node, Service: p.Service, Text: p.Text, Fatal: p.Fatal})
+				c.Lines = append(c.Lines, plan.Line{Node: response.Node, Service: p.Service, Text: p.Text, Fatal: p.Fatal, IsRisk: p.IsRisk})
 			}
 		}
 	}

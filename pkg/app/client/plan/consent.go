@@ -62,7 +62,7 @@ func habitOfVerb(verb Verb) habit {
 	case RemoveNode:
 		return habit{grants: []Kind{DataStranded, ServiceStopped, ServiceTaken, DomainGoes, SiteInterrupted, BackupsEnd, DataMissing}, asks: true}
 	case Restore, Undo: // a copy is confined, and the data of a lost node stays there
-		return habit{grants: []Kind{DataCopied, WayOutCloses, DataGivenUp, DataMissing, Irreversible}, asksAlways: true}
+		return habit{grants: []Kind{DataCopied, WayOutCloses, DataGivenUp, DataMissing, SourceMissing, Irreversible}, asksAlways: true}
 	case Remove:
 		return habit{asksAlways: true}
 	case Move:

@@ -31,6 +31,13 @@ type Facts struct {
 	// IgnoredSecrets names the secrets that a commit takes the application's variables from, and that Wanted was read without.
 	IgnoredSecrets []string
 
+	// Committed has the paths of the files that earlier commits have had. It is nil unless Wanted is read from a commit.
+	Committed map[string]bool
+	// LostNodeFiles are the files that a commit takes from a config for nodes, and that no commit has had.
+	LostNodeFiles []string
+	// Lockouts say how a config for nodes keeps everybody from logging in, where the config in effect does not.
+	Lockouts []string
+
 	// Arrivals name the services that get their data from another node or from a backup.
 	Arrivals []Arrival
 	// Replication has, by service whose data may be replaced, what its database has now, or has had in the data that arrives.
@@ -128,6 +135,7 @@ type Line struct {
 	Service string        `json:"service"`
 	Text    string        `json:"text"`            // completes the sentence "service NAME ..."
 	Fatal   bool          `json:"fatal,omitempty"` // only of a refusal
+	IsRisk  bool          `json:"risk,omitempty"`  // only of a warning that needs consent
 	Step    *project.Step `json:"step,omitempty"`  // only of a step
 }
 

@@ -55,17 +55,18 @@ type Intent struct {
 	// Words name the program that was typed. It has its habits of asking, and advice is written for it.
 	Words advice.Words
 
-	Source   Source          // without files, the definitions in effect stay
-	Rollout  project.Options // replace the options of the project, or of the last revision
-	Revision int             // that a rollback goes to, or whose restore is undone; 0 for the default
-	Node     string          // that the application runs on, moves to, or loses
-	NewName  string
-	Replicas map[string]int
-	Secret   string
-	Database string // the service whose data a deploy converts for its next major version
-	Restore  RestoreOptions
-	Proxy    ProxyOptions
-	MoveIn   MoveInOptions
+	Source     Source          // without files, the definitions in effect stay
+	Rollout    project.Options // replace the options of the project, or of the last revision
+	Revision   int             // that a rollback goes to, or whose restore is undone; 0 for the default
+	Node       string          // that the application runs on, moves to, or loses
+	NewName    string
+	Replicas   map[string]int
+	Secret     string
+	KeepsValue bool   // of the Secret, whose other settings may change
+	Database   string // the service whose data a deploy converts for its next major version
+	Restore    RestoreOptions
+	Proxy      ProxyOptions
+	MoveIn     MoveInOptions
 	// Saved is the source of a restore in the place of files: a group of a lost cluster, which may have no data.
 	Saved *GroupRecovery
 	// Timeout limits the restart of a service on one node, and the wait for the verdict.

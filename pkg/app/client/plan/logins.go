@@ -158,7 +158,7 @@ func risksOfLogins(f Facts, i Intent, wanted Service) (all []Risk) {
 	arrival, arrives := f.arrival(wanted.Name)
 	for _, l := range loginsOf(wanted.Service, f.Wanted.names()) {
 		p := l.passwordOf(wanted.Service)
-		isRotated := p.Secret != "" && p.Secret == i.Secret && slices.Contains(f.Working, wanted.Name)
+		isRotated := p.Secret != "" && p.Secret == i.Secret && !i.KeepsValue && slices.Contains(f.Working, wanted.Name)
 		differsFromOldHost := f.Old != nil && arrives && slices.Contains(f.Old.Variables[wanted.Name], p.variable)
 		if isRotated || differsFromOldHost {
 			all = append(all, l.risk(wanted.Service, password{}))

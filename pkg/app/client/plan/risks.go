@@ -7,6 +7,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/corebox-os/corebox/pkg/app/exposure"
 	"github.com/corebox-os/corebox/pkg/model/project"
 )
 
@@ -74,6 +75,11 @@ const (
 	GroupEmptied   // the config in Object leaves its last node
 	SecretsIgnored // by a deploy by hand of a followed project; Object names them
 	VariableEmptied
+	LoginsBlocked   // by a config for nodes; Detail says how
+	DatabaseCloses  // its port in Object, to other hosts
+	FilesLost       // Object names files that no commit has had
+	SourceMissing   // of the relative mount in Object
+	NodeRisk        // that the planner of the node in Object has found; Detail continues the name of the Service
 	Irreversible    // a step that no revert undoes; Detail says why
 	MayMigrate      // another image starts that can reach the data of the services in Object; Detail may suggest a transaction
 	NoWayBack       // a failed upgrade leaves the data as the new version has made it; Detail says why
@@ -112,7 +118,7 @@ func has(risks []Risk, kinds ...Kind) bool {
 // risks compares the two states. It knows the operator's overrides, and not the verb.
 func risks(f Facts, i Intent) []Risk {
 	all := slices.Concat(risksOfApplication(f), risksOfMovingIn(f), risksOfDomains(f), risksOfClearTraffic(f), risksOfNetworks(f))
-	all = slices.Concat(all, risksOfOldProxies(f), risksOfServers(f, i), risksOfExposures(f), risksOfReplication(f))
+	all = slices.Concat(all, risksOfOldProxies(f), risksOfServers(f, i), risksOfExposures(f), risksOfReplication(f), risksOfFiles(f))
 	for _, now := range f.Now.Services {
 		all = append(all, risksOfLeaving(f, now)...)
 		all = append(all, risksOfBackups(f, now)...)
@@ -128,11 +134,24 @@ func risks(f Facts, i Intent) []Risk {
 		}
 	}
 	all = withoutPlainPortRisks(all)
+	for at, r := range all {
+		if now, _ := f.Now.Find(r.Service); r.Kind == PortCloses && exposure.IsDatabase(now.Service) {
+			all[at].Kind = DatabaseCloses
+		}
+	}
 	slices.SortStableFunc(all, func(a, b Risk) int { return cmp.Compare(a.Kind, b.Kind) })
 	return slices.Compact(all) // several nodes report the same
 }
 
 func risksOfApplication(f Facts) (all []Risk) {
+	for _, how := range f.Lockouts {
+		all = append(all, Risk{Kind: LoginsBlocked, Detail: how})
+	}
+	for _, line := range f.Lines {
+		if line.IsRisk {
+			all = append(all, Risk{Kind: NodeRisk, Service: line.Service, Object: line.Node, Detail: line.Text})
+		}
+	}
 	if f.Transfer.ID != "" {
 		all = append(all, Risk{Kind: Superseded, Object: f.Transfer.String()})
 	}

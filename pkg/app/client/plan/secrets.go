@@ -2,7 +2,9 @@ package plan
 
 import (
 	"fmt"
+	"maps"
 	"regexp"
+	"slices"
 	"strings"
 	"sync"
 
@@ -11,6 +13,7 @@ import (
 
 var (
 	isDenied     = sync.OnceValue(func() *regexp.Regexp { return regexp.MustCompile(`(?i)permission ?denied|access ?denied|EACCES`) })
+	assignment   = sync.OnceValue(func() *regexp.Regexp { return regexp.MustCompile(`(?m)^(?:export )?([A-Za-z_]\w*)=(.*)$`) })
 	absolutePath = sync.OnceValue(func() *regexp.Regexp { return regexp.MustCompile(`(/[\w.-]*[\w-])+`) })
 )
 
@@ -32,4 +35,50 @@ func WayToSecret(s project.Service, output string) string {
 		}
 	}
 	return ""
+}
+
+// A Redeploy is what another value of a secret does to a followed project that takes variables from it.
+type Redeploy struct {
+	Variables []string // that get other values
+	Services  []string // that are known to use those
+	Plan      Plan     // has only the risks that the definitions show
+}
+
+// RedeployFor takes the texts of a secret with variables, and the values that the project's files have had for their ${...}.
+// It only forecasts: the plan that counts is made from the repository, after the secret is stored.
+func (s State) RedeployFor(before, after []byte, inserted map[string]string) (r Redeploy) {
+	r.Plan.Application = s.Name
+	old, next := assignments(before), assignments(after)
+	for _, name := range slices.Sorted(maps.Keys(assignments(slices.Concat(before, []byte("\n"), after)))) {
+		value, isInserted := inserted[name]
+		if old[name] != next[name] && (!isInserted || value != next[name]) {
+			r.Variables = append(r.Variables, name)
+		}
+	}
+	for _, service := range s.Services {
+		changes := func(variable, value string) bool {
+			return slices.ContainsFunc(r.Variables, func(name string) bool {
+				isInValue := inserted[name] != "" && slices.Contains(service.Hidden, inserted[name]) && strings.Contains(value, inserted[name])
+				return isInValue || name == variable && value != next[name]
+			})
+		}
+		if slices.ContainsFunc(settings(service.Service), func(one setting) bool { return changes(one.name, one.value) }) {
+			r.Services = append(r.Services, service.Name)
+		}
+		for _, l := range loginsOf(service.Service, s.names()) {
+			if p := l.passwordOf(service.Service); p.text != "" && changes(p.variable, p.text) && service.MayHaveData() {
+				r.Plan.Risks = append(r.Plan.Risks, l.risk(service.Service, password{}))
+			}
+		}
+	}
+	return r
+}
+
+// assignments reads the lines NAME=VALUE of a text, and expands nothing.
+func assignments(text []byte) map[string]string {
+	values := map[string]string{}
+	for _, match := range assignment().FindAllStringSubmatch(string(text), -1) {
+		values[match[1]] = strings.Trim(match[2], "\"' \r")
+	}
+	return values
 }

@@ -78,7 +78,12 @@ func (r Risk) Text(words advice.Words, application string) string {
 		return application + " starts without a backup first, because " + r.Detail
 	case VisitsInClear:
 		return fmt.Sprintf("what visitors send to %s, passwords and cookies too, crosses unencrypted %s", r.Object, r.Detail)
-	case PortOpens, PortCloses:
+	case FilesLost:
+		if r.Service == "" {
+			service = "group " + application
+		}
+		return fmt.Sprintf("%s loses %s, which no commit has had; commit what it needs, or move that to a secret of the cluster", service, r.Object)
+	case PortOpens, PortCloses, DatabaseCloses:
 		return r.textOfPort(service)
 	case Downtime:
 		return textOfDowntime([]Risk{r})
@@ -116,6 +121,9 @@ func (r Risk) Text(words advice.Words, application string) string {
 		GroupEmptied:       "group " + r.Object + " loses its last node, so its units stop and its users and files are removed",
 		SecretsIgnored:     "only a commit reads the cluster's secrets (" + r.Object + "), so their variables get the values of your files and environment, or none",
 		VariableEmptied:    fmt.Sprintf("the variable %s of %s becomes empty; check the env file", r.Object, service),
+		LoginsBlocked:      r.Detail,
+		SourceMissing:      fmt.Sprintf("%s mounts %s, which does not exist here, so it gets an empty directory unless its node has that already", service, r.Object),
+		NodeRisk:           r.Object + ": " + service + " " + r.Detail,
 		Irreversible:       fmt.Sprintf("the change of %s cannot be undone: %s", service, r.Detail),
 		NoWayBack:          fmt.Sprintf("if the upgrade fails, the data of %s does not go back by itself, because %s", application, r.Detail),
 		DataGivenUp:        fmt.Sprintf("%s no longer uses %s, which stays on %s", service, r.Object, r.Detail),

@@ -120,7 +120,7 @@ func (g *lossGuard) checkTargets(s spec.Service) {
 			g.report.refusef(s.Name, "would start without what it wrote at %s, because %s is now at %s, which neither its command nor its variables name; correct the path or, if it finds its data there, add --empty-volumes %s, which deletes nothing",
 				place.Target, place, s.Mounts[at].Target, s.Name)
 		default:
-			g.report.warnf(s.Name, "gets %s at %s instead of %s, and starts empty if it looks at the old path", place, s.Mounts[at].Target, place.Target)
+			g.report.riskf(s.Name, "gets %s at %s instead of %s, and starts empty if it looks at the old path", place, s.Mounts[at].Target, place.Target)
 		}
 	}
 }

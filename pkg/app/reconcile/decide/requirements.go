@@ -60,6 +60,7 @@ func (g *requirementGuard) isFilled(matches func(spec.Mount) bool) bool {
 }
 
 func (g *requirementGuard) checkBinds(s spec.Service) {
+	const lacksFile = "mounts %s, which the node lacks, so it gets an empty directory; if it needs a file, create %s, or mount one from the project"
 	for _, m := range s.Mounts {
 		found, isOfNode := g.facts.Paths[m.Source]
 		switch {
@@ -71,13 +72,15 @@ func (g *requirementGuard) checkBinds(s spec.Service) {
 		case g.isFilled(func(other spec.Mount) bool { return other.Volume == "" && spec.Overlap(other.Source, m.Source) }):
 		case !g.isMadeByService(m.Source):
 			g.report.refusef(s.Name, "mounts %s, which must exist; create it with 'mkdir -p %s'", m.Source, found.Resolved)
-		case looksLikeFile(m.Source), project.IsSystemPath(m.Source):
-			g.report.warnf(s.Name, "mounts %s, which the node lacks, so it gets an empty directory; if it needs a file, create %s, or mount one from the project", m.Source, found.Resolved)
+		case project.IsSystemPath(m.Source): // many projects mount /etc/timezone and the like, and work without it
+			g.report.warnf(s.Name, lacksFile, m.Source, found.Resolved)
+		case looksLikeFile(m.Source):
+			g.report.riskf(s.Name, lacksFile, m.Source, found.Resolved)
 		case found.Resolved != m.Source:
 			top, _, _ := strings.Cut(m.Source[1:], "/")
 			g.report.warnf(s.Name, "gets /%s from %s/%[1]s, because the node's root directory is read-only", top, hostpath.TopLevel)
 		case g.readsNothing(m):
-			g.report.warnf(s.Name, "reads %s, which the node lacks, so it gets an empty directory", m.Source)
+			g.report.riskf(s.Name, "reads %s, which the node lacks, so it gets an empty directory", m.Source)
 		}
 	}
 }

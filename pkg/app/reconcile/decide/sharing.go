@@ -109,7 +109,7 @@ func (g *sharingGuard) checkReplicas(s spec.Service) {
 		case before == 1 && g.facts.Written[place.Location]:
 			g.report.refusef(s.Name, "would have %d containers that write to %s, which ruins a database; keep one or, if the program allows that, add --share-data %s", s.Replicas, place, s.Name)
 		default:
-			g.report.warnf(s.Name, "has %d containers that write to %s, which ruins a database", s.Replicas, place)
+			g.report.riskf(s.Name, "has %d containers that write to %s, which ruins a database", s.Replicas, place)
 		}
 	}
 }

@@ -31,6 +31,8 @@ type Problem struct {
 	Position
 	Warning bool   `json:"warning"`
 	Message string `json:"message"`
+	// LocksOut marks a warning that nobody can log in. The plan for a group needs consent for it.
+	LocksOut bool `json:"-"`
 }
 
 // String formats a problem as one line without control characters.
@@ -65,12 +67,17 @@ func (r *Report) Errorf(at Position, format string, args ...any) {
 		r.failed = map[Position]bool{}
 	}
 	r.failed[at] = true
-	r.problems = append(r.problems, Problem{at, false, fmt.Sprintf(format, args...)})
+	r.problems = append(r.problems, Problem{Position: at, Message: fmt.Sprintf(format, args...)})
 }
 
 // Warnf records a warning.
 func (r *Report) Warnf(at Position, format string, args ...any) {
-	r.problems = append(r.problems, Problem{at, true, fmt.Sprintf(format, args...)})
+	r.problems = append(r.problems, Problem{Position: at, Warning: true, Message: fmt.Sprintf(format, args...)})
+}
+
+// Lockoutf records a warning that nobody can log in.
+func (r *Report) Lockoutf(at Position, format string, args ...any) {
+	r.problems = append(r.problems, Problem{Position: at, Warning: true, Message: fmt.Sprintf(format, args...), LocksOut: true})
 }
 
 // Failed reports whether there is an error.

@@ -1,0 +1,77 @@
+package catalog
+
+import (
+	"context"
+	"slices"
+	"strings"
+
+	"github.com/corebox-os/corebox/pkg/control/rollout"
+	"github.com/corebox-os/corebox/pkg/model/gitsource"
+	"github.com/corebox-os/corebox/pkg/node/change"
+)
+
+// This file tells the files that came from Git from those that only the owner's directory has had.
+
+// CommittedFiles returns the paths of the files that the earlier commits of a group have had, as far as its history reaches.
+// It returns nil unless the draft is from a commit.
+func (c *Catalog) CommittedFiles(ctx context.Context, d Draft) map[string]bool {
+	if d.Declaration == nil || d.Declaration.Commit.ID == "" {
+		return nil
+	}
+	applied, _, _ := c.Applied(ctx, d.Group) // Err has a failure of the store
+	paths := map[string]bool{}
+	for _, r := range c.Groups[d.Group].Revisions {
+		_, hasCommit := applied.Commits[r.Number]
+		wasFollowed := gitsource.IsCommitAuthor(r.Author) || r.Digest == applied.FollowedDigest
+		wasApplied := hasCommit || r.Digest == applied.CommitDigest // from a work tree, which may have more than its commit
+		if wasFollowed || wasApplied && !c.IsFollowing {
+			for _, name := range c.filesAt(ctx, d.Group, r) {
+				paths[name] = true
+			}
+		}
+	}
+	return paths
+}
+
+// LostQuadletFiles returns the files beside a group's Quadlet files that a commit removes, and that no commit has had.
+func (c *Catalog) LostQuadletFiles(ctx context.Context, d Draft) []string {
+	now := c.InEffect(d.Group)
+	if d.Declaration == nil || d.Declaration.Commit.ID == "" || !d.isConfig() || len(now.Services) > 0 {
+		return nil
+	}
+	lost := c.filesAt(ctx, d.Group, now)
+	if len(lost) > 0 {
+		lost = without(lost, c.besideQuadlets(d.Group, d.Text))
+	}
+	if len(lost) == 0 {
+		return nil
+	}
+	committed := c.CommittedFiles(ctx, d)
+	return slices.DeleteFunc(lost, func(name string) bool { return committed[name] })
+}
+
+// filesAt returns the paths of a project's files, or of a config's files beside its Quadlet files.
+func (c *Catalog) filesAt(ctx context.Context, group string, r rollout.Revision) (paths []string) {
+	if len(r.Services) == 0 {
+		text, _ := c.Document(ctx, group, r) // a new revision may repair that
+		return c.besideQuadlets(group, text)
+	}
+	for _, s := range c.ServicesAt(ctx, group, r) {
+		for _, file := range s.Files {
+			paths = append(paths, file.Path)
+		}
+	}
+	return paths
+}
+
+func (c *Catalog) besideQuadlets(group string, text []byte) (paths []string) {
+	if !strings.Contains(string(text), quadletDir) { // which spares most configs a plan
+		return nil
+	}
+	for _, added := range c.changes(group, nil, text) {
+		if added.New.Kind == change.File && strings.HasPrefix(added.Path, quadletDir+"/") && !isQuadlet(added.Path) {
+			paths = append(paths, added.Path)
+		}
+	}
+	return paths
+}
