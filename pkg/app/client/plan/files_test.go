@@ -8,7 +8,7 @@ import (
 
 	"github.com/corebox-os/corebox/pkg/model/advice"
 	"github.com/corebox-os/corebox/pkg/model/project"
-	"github.com/corebox-os/corebox/pkg/model/project/projecttest"
+	"github.com/corebox-os/corebox/pkg/testbed/projecttest"
 )
 
 // shipping returns an application that mounts ./certs. Its files are pairs of a name and a content; without any, the directory is missing.
