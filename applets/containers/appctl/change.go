@@ -27,6 +27,7 @@ func (a *verbs) changeCommands() []*ucli.Command {
 		Flags: append(appverb.ChangeFlags(slices.Concat([]string{"change-env-file", "profile", "adopt", "rehearse", "upgrade-database"}, overrides, pace)...),
 			&ucli.BoolFlag{Name: "pull", Usage: "resolve all tags again, also for services that have data or have moved in"},
 			&ucli.StringFlag{Name: "node", Usage: "run a project without placement on the node `NAME` (default: as before, or one with few groups)"},
+			&ucli.BoolFlag{Name: "verbose", Usage: "in an upgrade, also print each step of the backup and of the services, and all of a failed service's last output"},
 			ctl.BuildOnFlag()),
 		Action: func(ctx *ucli.Context) error { return ctl.WithLastBuilder(ctx, ctx.Args().First(), a.deploy) },
 	}, {
@@ -63,7 +64,7 @@ func (a *verbs) deploy(ctx *ucli.Context) error {
 	if err := cmp.Or(err, a.requireFiles()); err != nil {
 		return err
 	}
-	i.Node = ctx.String("node")
+	i.Node, i.IsBrief = ctx.String("node"), !ctx.Bool("verbose")
 	return a.Do(ctx, i)
 }
 

@@ -245,7 +245,7 @@ volumes: {rows: {}}`)
 
 	t.Log("a deploy that cannot be undone begins with a backup, and a stopped service can have one")
 	n.push("app:1", "two")
-	n.says("cd shop; appctl deploy --pull --yes", "backing up db first")
+	n.says("cd shop; appctl deploy --pull --yes --verbose", "backing up db first")
 	n.inside("db", "echo paid >/rows/order")
 	n.says("cd shop; appctl stop; appctl backup; appctl status", "backed up db", "shop: stopped", "; suspended")
 	require.NotContains(t, n.says("cd shop; appctl rm -y; appctl rollback --dry-run 2>&1"), "no data from before")

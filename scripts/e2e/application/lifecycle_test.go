@@ -41,7 +41,7 @@ func TestDeployMoveBackUpAndRestore(t *testing.T) {
 	})
 	o.Step("move", func() {
 		add("one")
-		require.Contains(o.T, appctl("move --dry-run --to "+second.Name), "risk: service db is down")
+		require.Contains(o.T, appctl("move --dry-run --to "+second.Name), " down for a while")
 		require.Empty(o.T, second.Run("docker volume ls -q"))
 		appctl("move --to " + second.Name)
 		require.Equal(o.T, "one", second.Run(savedRows))

@@ -98,7 +98,7 @@ func TestFromADistance(t *testing.T) {
 	o.Step("a deploy prints only what changes", func() {
 		const heading = `^cluster: far .*\napplication: shop`
 		const unsaved = `no backup has the volume shop_data.*\n`
-		const change = `\nSERVICE .*\nweb .* command\n` + unsaved + `node1: service web .*\nrisk: .*\n`
+		const change = `\nSERVICE .*\nweb .* command\n` + unsaved + `node1: service web .*\nnote: .*\n`
 		const progress = `shop: stored revision \d+\n(  node1/web: .*\n)+`
 		require.Regexp(o.T, heading+change+progress+`shop: revision \d+ is on 1 of 1 nodes\n$`, o.deployNext())
 		require.Regexp(o.T, heading+`; no service changes\n`+unsaved+`shop: unchanged at revision \d+\n$`, o.inShop("deploy"))

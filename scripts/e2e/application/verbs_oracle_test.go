@@ -23,7 +23,7 @@ type change struct {
 	kind    string
 	subject string // the service, application or domain that a line of the plan must name
 	name    string // what that line must also have, if anything
-	isRisk  bool   // that line must begin with "risk:"
+	isRisk  bool   // that line must be a finding
 	// hint is enough anywhere in the output of a release, whose plans have no lines for risks.
 	hint string
 }
@@ -98,7 +98,9 @@ func (c change) isIn(plan string) bool {
 			if strings.Contains(line, c.hint) {
 				return true
 			}
-		case c.isRisk && !strings.HasPrefix(line, "risk:"):
+		case c.kind == "downtime" && strings.Contains(line, ": is closed "): // the whole application
+			return true
+		case c.isRisk && !strings.HasPrefix(line, "risk:") && (c.kind == dataLoss || !strings.HasPrefix(line, "note:")):
 		case subject.MatchString(line) && strings.Contains(line, c.name):
 			return true
 		}

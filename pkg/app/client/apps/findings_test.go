@@ -78,3 +78,21 @@ func TestASecretNamesTheFollowedProjectThatTakesItsVariables(t *testing.T) {
 	require.Empty(t, set("blog.env", "A=1"))
 	require.Empty(t, set("other.env", "PASSWORD=new"))
 }
+
+func TestABriefUpgradeFitsInTwelveLines(t *testing.T) {
+	c := newCluster(t)
+	c.succeed(deploy(func(*file) {}))
+	upgrade := func(image string, isBrief bool) string {
+		cmd := deploy(func(f *file) { f.DB, f.Web = image, image })
+		cmd.IsBrief = isBrief
+		return c.outputOf(cmd)
+	}
+	brief, verbose := upgrade("2", true), upgrade("3", false)
+	const ofCommandLine = 4 // the cluster and the table
+	require.LessOrEqual(t, strings.Count(brief, "\n")+1+ofCommandLine, 12, brief)
+	require.Contains(t, brief, "backs up db first")
+	for _, detail := range []string{"data of db", "backing up db first", "backed up db", ": service db "} {
+		require.NotContains(t, brief, detail)
+		require.Contains(t, verbose, detail)
+	}
+}

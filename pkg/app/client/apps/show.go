@@ -14,11 +14,11 @@ import (
 func (c *Client) Show(change *Change) error {
 	found, note := change.facts, change.Revision.Note
 	isFull := !c.Words.OfNodectl || found.Intent.DryRun
-	isBrief := found.Intent.Verb == plan.Deploy && !found.Intent.DryRun && !c.Words.OfNodectl
-	if isBrief {
+	isPlainDeploy := found.Intent.Verb == plan.Deploy && !found.Intent.DryRun && !c.Words.OfNodectl
+	if isPlainDeploy {
 		change = change.withoutKept()
 	}
-	changesNothing := isBrief && len(change.Services) == 0
+	changesNothing := isPlainDeploy && len(change.Services) == 0
 	if changesNothing {
 		note = "no service changes"
 	}
@@ -32,7 +32,7 @@ func (c *Client) Show(change *Change) error {
 		}
 	}
 	for _, s := range change.Services {
-		if len(s.Data) > 0 && found.IsRevision && !c.Words.OfNodectl {
+		if len(s.Data) > 0 && found.IsRevision && !c.Words.OfNodectl && !change.IsBrief {
 			c.Say(fmt.Sprintf("data of %s: %s", s.Name, strings.Join(s.Data, ", ")))
 		}
 	}
@@ -43,7 +43,7 @@ func (c *Client) Show(change *Change) error {
 	c.warnOfFollowed(change)
 	c.warnEach(plan.Sentences(change.Lines, func(line plan.Line) bool { return line.Step == nil && !line.Fatal && !line.IsRisk }))
 	isShown := func(line plan.Line) bool {
-		if line.Step == nil {
+		if line.Step == nil || change.IsBrief { // whose risks say what cannot be undone
 			return false
 		}
 		isWorthALine := line.Step.Action != project.Keep || c.Words.OfNodectl

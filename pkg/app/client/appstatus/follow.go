@@ -15,8 +15,9 @@ import (
 // pausePerService keeps the looks a fixed part of a deploy's work, although each one inspects all containers.
 const pausePerService = 50 * time.Millisecond
 
-// Follow says what each service of an application does whenever that changes, until ctx ends.
-func (r *Reader) Follow(ctx context.Context, name string, replacesData bool, say func(line string)) {
+// Follow says what each service of an application does whenever that changes, until ctx ends. It tells sayStep of the
+// steps that every rollout has, and say of a wait.
+func (r *Reader) Follow(ctx context.Context, name string, replacesData bool, say, sayStep func(line string)) {
 	said := map[string]string{}
 	finished := map[string]time.Time{} // the last run that is known to have completed
 	waiting := waits{}
@@ -41,7 +42,7 @@ func (r *Reader) Follow(ctx context.Context, name string, replacesData bool, say
 						finished[subject] = v.Finished
 					}
 					if isNews && !isSilent && !v.IsWaiting() {
-						say(subject + ": " + progress)
+						sayStep(subject + ": " + progress)
 					}
 					said[subject] = progress
 					if waiting.isDue(subject, v, f.Now) {

@@ -128,11 +128,26 @@ func (p Plan) RiskTexts(words advice.Words) []string {
 	return p.texts(words, p.OfClass(ClassRisk))
 }
 
-// NoteTexts returns the sentences for the findings of ClassNote. The downtime of all services is one sentence, the last.
+// NoteTexts returns the sentences for the findings of ClassNote. What backups lack is one line, and so is the downtime.
 func (p Plan) NoteTexts(words advice.Words) []string {
-	isDowntime := func(r Risk) bool { return r.Kind == Downtime }
-	lines := p.texts(words, slices.DeleteFunc(p.OfClass(ClassNote), isDowntime))
-	if down := lists.Filter(p.Risks, isDowntime); len(down) > 0 {
+	var others, unsaved, down []Risk
+	for _, r := range p.OfClass(ClassNote) {
+		switch r.Kind {
+		case DataUnsaved, BackupSkipped, NoWayBack:
+			unsaved = append(unsaved, r)
+		case Downtime:
+			down = append(down, r)
+		default:
+			others = append(others, r)
+		}
+	}
+	lines := p.texts(words, others)
+	if len(unsaved) > 0 {
+		lines = append(lines, strings.Join(p.texts(words, unsaved), "; "))
+	}
+	hasClients := slices.ContainsFunc(down, func(r Risk) bool { return r.Detail != "" })
+	isSaidByStep := p.IsBrief && p.Transaction.Node != "" && !hasClients
+	if len(down) > 0 && !isSaidByStep {
 		lines = append(lines, textOfDowntime(down))
 	}
 	return lines

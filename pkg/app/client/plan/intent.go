@@ -79,9 +79,10 @@ type Intent struct {
 	AcceptsSize    bool // a backup is of data that has shrunk on purpose
 	Repairs        bool // a backup first repairs its repository
 
-	DryRun bool // the plan is only shown
-	Yes    bool // nothing is asked
-	NoWait bool // the command returns when the rollout has begun
+	DryRun  bool // the plan is only shown
+	Yes     bool // nothing is asked
+	IsBrief bool // an upgrade prints no details; see Plan.IsBrief
+	NoWait  bool // the command returns when the rollout has begun
 	// FollowsOthers says that other groups change first or in the same turn, so a node's refusal of the config alone means nothing.
 	FollowsOthers bool
 }

@@ -33,6 +33,8 @@ type Plan struct {
 	// MayChangeData says that it runs a migration or another image, or brings other data. The present revision may not work on the
 	// result, so a site that fails afterwards is no reason for a revert.
 	MayChangeData bool
+	// IsBrief says that the command leaves out the steps of each service and the progress of the backup. It is for an upgrade.
+	IsBrief bool
 	// Transaction is the zero value unless a failure of the rollout takes the data back too.
 	Transaction project.Transaction
 	// Refusal says why the plan must not run, and names a way on.
@@ -89,6 +91,8 @@ func Make(f Facts, i Intent) Plan {
 	p.Steps = steps(f, first)
 	p = p.asTransaction(f, i, first)
 	p.MayChangeData = mayChangeData(f)
+	isUpgrade := len(f.Now.Services) > 0 && len(f.Arrivals) == 0 && (p.MayChangeData || len(first.Services) > 0)
+	p.IsBrief = i.IsBrief && !i.DryRun && isUpgrade
 	p.Health = health(f, i, p)
 	p.Clients = clients(f)
 	p.Excused = excused(f, i, p.Health)

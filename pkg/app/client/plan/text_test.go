@@ -19,11 +19,12 @@ func TestEveryKindHasAClassAndASentence(t *testing.T) {
 	}
 }
 
-func TestAnApplicationHasOneLineForItsDowntime(t *testing.T) {
+func TestAnApplicationHasOneLineForItsDowntimeAndOneForItsBackups(t *testing.T) {
 	p := Plan{Application: "shop", Risks: []Risk{
 		{Kind: ServiceRemoved, Service: "cron"}, {Kind: Downtime, Service: "db", Detail: "wiki"}, {Kind: Downtime, Service: "web"}, {Kind: PasswordComes, Object: "a.test"},
 	}}
-	notes := []string{"a.test will ask every visitor for a password", "services db and web are down for a while, also for wiki"}
+	p.Risks = append(p.Risks, Risk{Kind: DataUnsaved, Service: "db", Object: "./a"}, Risk{Kind: DataUnsaved, Service: "web", Object: "./b"})
+	notes := []string{"a.test will ask every visitor for a password", "service db: no backup has ./a; service web: no backup has ./b", "services db and web are down for a while, also for wiki"}
 	require.Equal(t, notes, p.NoteTexts(advice.Words{}))
 	require.Equal(t, []string{"service cron is removed"}, p.RiskTexts(advice.Words{}))
 }

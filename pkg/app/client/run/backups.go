@@ -86,13 +86,13 @@ func (r Runner) save(ctx context.Context, group string, names []string, b transf
 				made = reply.Snapshots[at]
 				line += " as " + facts.DescribeSnapshot(made)
 			}
-			r.Say(line)
+			r.sayDetail(line)
 			result.saved, result.snapshots = append(result.saved, name), append(result.snapshots, made)
 		}
 		r.groups().WarnOnce(group, reply.Warnings...)
 	}
 	if point := facts.DescribePoint(result.snapshots); point != "" {
-		r.Say(group + ": " + point)
+		r.sayDetail(group + ": " + point)
 	}
 	return result, nil
 }

@@ -36,6 +36,8 @@ const (
 	quietStart = 15 * time.Second
 	// storeAttempts is how often a command tries to store a revision while other groups change.
 	storeAttempts = 10
+	// briefOutput is how many lines of its containers' output a brief command prints after a failure.
+	briefOutput = 10
 )
 
 // rollOut stores the wanted revision, and follows it to its end. It tries the repositories of the backups meanwhile.
@@ -182,7 +184,7 @@ func (j job) showProgress(ctx context.Context) (stop func()) {
 		if j.Intent.Saved != nil && !clock.Sleep(ctx, quietStart) {
 			return
 		}
-		status.Follow(ctx, j.name, j.isStaged(), func(line string) { j.Say("  " + line) })
+		status.Follow(ctx, j.name, j.isStaged(), func(line string) { j.Say("  " + line) }, func(line string) { j.sayDetail("  " + line) })
 	})
 	return func() {
 		cancel()
@@ -314,13 +316,18 @@ func (r Runner) printLastOutput(ctx context.Context, s rollout.Status, node stri
 	}
 	request := nodeapi.GroupWith[project.Outline]{Name: s.Name, Body: project.Outline{Output: true, Document: s.Target.Digest}}
 	outputs, _ := nodeapi.Foresee.AskOne(ctx, r.Status.Nodes, entry, nodeapi.ForeseeTimeout, request) // the failure is reported without them too
+	services := len(lists.Filter(outputs, func(reply project.OutlineReply) bool { return reply.Output != nil }))
 	for _, reply := range outputs {
 		found.outcome = cmp.Or(found.outcome, reply.Outcome)
 		output := reply.Output
 		if output == nil {
 			continue
 		}
-		for _, line := range slices.Compact(slices.Collect(strings.Lines(output.Text))) { // each restart may have said the same
+		lines := slices.Compact(slices.Collect(strings.Lines(output.Text))) // each restart may have said the same
+		if left := len(lines) - max(briefOutput/services, 2); left > 1 && r.isBrief {
+			lines = slices.Replace(lines, 0, left, fmt.Sprintf("(%d earlier lines; --verbose prints them)", left))
+		}
+		for _, line := range lines {
 			r.sayf("  %s/%s | %s", node, output.Service, strings.TrimRight(line, "\r\n"))
 		}
 		found.output = *output

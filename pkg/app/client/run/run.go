@@ -47,6 +47,8 @@ type Runner struct {
 	SitePatience time.Duration
 	// StopsAtPause makes a rollout that is paused an error, where a command would otherwise wait for its end.
 	StopsAtPause bool
+
+	isBrief bool // see plan.Plan.IsBrief
 }
 
 // New returns a Runner with a Reader that can only read. The caller gives that Reader its Catalog, or its Open.
@@ -66,7 +68,23 @@ func (r Runner) statusFor(name string) *appstatus.Reader {
 }
 
 func (r Runner) sessions() nodeapi.Sessions {
-	return nodeapi.Sessions{Transport: r.Status.Nodes, Catalog: r.groups(), Say: r.Say}
+	return nodeapi.Sessions{Transport: r.Status.Nodes, Catalog: r.groups(), Say: r.sayOfNode}
+}
+
+// sayOfNode takes "NODE: TEXT" from a session. A brief command still says what a node waits for.
+func (r Runner) sayOfNode(line string) {
+	if strings.Contains(line, ": waiting") {
+		r.Say(line)
+		return
+	}
+	r.sayDetail(line)
+}
+
+// sayDetail prints a line that a brief command leaves out.
+func (r Runner) sayDetail(line string) {
+	if !r.isBrief {
+		r.Say(line)
+	}
 }
 
 // call makes a request of a node, in a session of its own.
@@ -93,6 +111,7 @@ type job struct {
 }
 
 func (r Runner) job(c *facts.Change, p plan.Plan) job {
+	r.isBrief = p.IsBrief
 	return job{Runner: r, Change: c, plan: p, name: p.Application}
 }
 

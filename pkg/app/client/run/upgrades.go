@@ -20,7 +20,7 @@ import (
 // SaveFirst takes the step of that name, and notes its snapshot in the cause of the wanted revision.
 func (r Runner) SaveFirst(ctx context.Context, c *facts.Change, step plan.Step) error {
 	name := c.Now.Name
-	r.sayf("%s: backing up %s first", name, english.WordSeries(step.Services, "and"))
+	r.sayDetail(name + ": backing up " + english.WordSeries(step.Services, "and") + " first")
 	result, err := r.saveWithEitherSettings(ctx, c, step)
 	if err != nil {
 		const format = "%s was left as it is, because the change cannot be undone and its backup has failed; fix that, or go on without one with --no-backup: %w"

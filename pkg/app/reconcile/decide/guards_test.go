@@ -193,6 +193,7 @@ func TestATypoInATargetStartsNoServiceEmpty(t *testing.T) {
 		f.Services[0] = s
 		require.NoError(t, planOf(t, f).Refusal())
 		require.Contains(t, fmt.Sprint(planOf(t, f).Problems), "at /postgres instead of /postgresql")
+		require.True(t, planOf(t, f).Problems[0].IsRisk)
 	}
 	f.Services[0].Consent = project.Consent{EmptyVolumes: true, Revision: 1}
 	require.Empty(t, planOf(t, f).Problems)
@@ -216,6 +217,7 @@ func TestOneProgramDoesNotRunTwiceOnItsDataUnasked(t *testing.T) {
 	scaled, twin, worker := db, service("copy", "/data=v"), service("worker", "/data=v")
 	scaled.Replicas, worker.Command = 2, "work"
 	require.Contains(t, fmt.Sprint(planOf(t, trialOf(scaled)).Problems), "has 2 containers that write")
+	require.True(t, planOf(t, trialOf(scaled)).Problems[0].IsRisk)
 	for want, services := range map[string][]spec.Service{"--share-data db": {scaled}, "--share-data copy": {twin, db}, "<nil>": {worker, db}} {
 		f := trialOf(services...)
 		runs(f, db)
