@@ -91,8 +91,8 @@ func TestABriefUpgradeFitsInTwelveLines(t *testing.T) {
 	const ofCommandLine = 4 // the cluster and the table
 	require.LessOrEqual(t, strings.Count(brief, "\n")+1+ofCommandLine, 12, brief)
 	require.Contains(t, brief, "backs up db first")
-	for _, detail := range []string{"data of db", "backing up db first", "backed up db", ": service db "} {
-		require.NotContains(t, brief, detail)
-		require.Contains(t, verbose, detail)
+	for _, detail := range []string{"data of db", "backing up db first", "backed up db", `n\d: service db `} {
+		require.NotRegexp(t, detail, brief)
+		require.Regexp(t, detail, verbose)
 	}
 }
