@@ -83,7 +83,9 @@ func (r Risk) Text(words advice.Words, application string) string {
 			service = "group " + application
 		}
 		return fmt.Sprintf("%s loses %s, which no commit has had; commit what it needs, or move that to a secret of the cluster", service, r.Object)
-	case PortOpens, PortCloses, DatabaseCloses:
+	case DatabaseCloses:
+		return r.textOfPort(service) + ", so the clients of its database there are locked out"
+	case PortOpens, PortCloses:
 		return r.textOfPort(service)
 	case Downtime:
 		return textOfDowntime([]Risk{r})
@@ -121,7 +123,7 @@ func (r Risk) Text(words advice.Words, application string) string {
 		GroupEmptied:       "group " + r.Object + " loses its last node, so its units stop and its users and files are removed",
 		SecretsIgnored:     "only a commit reads the cluster's secrets (" + r.Object + "), so their variables get the values of your files and environment, or none",
 		VariableEmptied:    fmt.Sprintf("the variable %s of %s becomes empty; check the env file", r.Object, service),
-		LoginsBlocked:      r.Detail,
+		LoginsBlocked:      "on its nodes, " + r.Detail,
 		SourceMissing:      fmt.Sprintf("%s mounts %s, which does not exist here, so it gets an empty directory unless its node has that already", service, r.Object),
 		NodeRisk:           r.Object + ": " + service + " " + r.Detail,
 		Irreversible:       fmt.Sprintf("the change of %s cannot be undone: %s", service, r.Detail),
