@@ -360,7 +360,7 @@ volumes: {rows: {}}`)
 x-corebox: {settle: 0s}
 services: {web: {image: 127.0.0.1:5000/app:1, command: sleep 9999}}`)
 	first.says("cd blog; appctl deploy --node n2; cd ../shop; appctl deploy --node n2; appctl exec db sh -c 'echo paid >/rows/order'; appctl backup")
-	first.says("cd shop; sed s/of-restic/outdated/ compose.yaml >outdated.yaml; appctl deploy -f outdated.yaml")
+	first.says("cd shop; sed s/of-restic/outdated/ compose.yaml >outdated.yaml; appctl deploy -y -f outdated.yaml")
 	second.PowerOff()
 	first.await("is down with its node", "appctl -p shop status")
 	first.says("nodectl remove n2")

@@ -136,7 +136,7 @@ services:
 	require.Equal(t, "later", n.inside("db", "cat /data/rows"))
 	other.runs("")
 
-	n.says("nodectl group move shop db --to n2 2>&1", "which stays on n1")
+	n.says("nodectl group move shop db --to n2 --yes 2>&1", "which stays on n1")
 	n.says(backUp, "have stayed on n1")
 }
 
