@@ -60,6 +60,14 @@ func (f *fixture) delete(key string) {
 	f.must(err)
 }
 
+// intercept gives a server a client of its own, whose requests pass an interceptor.
+func intercept(t *testing.T, s *Server, interceptor grpc.UnaryClientInterceptor) {
+	store, err := local.Access{Endpoints: s.store.Endpoints(), Interceptor: interceptor}.Dial()
+	require.NoError(t, err)
+	t.Cleanup(func() { _ = store.Close() }) // it reports its own cancellation
+	s.store = store
+}
+
 func evaluate[T any](f *fixture, b *webdriver.Browser, script string) (result T) {
 	f.Helper()
 	f.must(b.Send("POST", "/execute/sync", webdriver.Object{"script": script, "args": []string{}}, &result))
@@ -80,10 +88,7 @@ func TestHealthThatCannotBeReadIsUnknown(t *testing.T) {
 	var applications fakeApplications
 	applications.show(running("shop"))
 	f := newFixture(t, func(s *Server) {
-		store, err := local.Access{Endpoints: s.store.Endpoints(), Interceptor: cut}.Dial()
-		require.NoError(t, err)
-		t.Cleanup(func() { _ = store.Close() }) // it reports its own cancellation
-		s.store = store
+		intercept(t, s, cut)
 		s.ShowApplications(&applications)
 	})
 	f.addLiveNode("n1")

@@ -3,12 +3,17 @@
 package dashboard
 
 import (
+	"context"
+	"errors"
 	"fmt"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"time"
 
 	"github.com/stretchr/testify/require"
+	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
+	"google.golang.org/grpc"
 
 	"github.com/corebox-os/corebox/pkg/cluster/events"
 	"github.com/corebox-os/corebox/pkg/model/layout"
@@ -61,6 +66,27 @@ func TestLogsHoldStillAndStayOpen(t *testing.T) {
 	b.Sees("#logs-shop pre", "web-1: first")
 	b.Click("#logs-shop button")
 	b.Sees("#logs-shop pre", "second")
+}
+
+func TestAReplicaWithoutAQuorumSaysSo(t *testing.T) {
+	var lacksQuorum atomic.Bool
+	refuse := func(ctx context.Context, method string, request, reply any, conn *grpc.ClientConn, invoke grpc.UnaryInvoker, options ...grpc.CallOption) error {
+		read, isRead := request.(*pb.RangeRequest)
+		if isRead && !read.Serializable && lacksQuorum.Load() {
+			return errors.New("no leader")
+		}
+		return invoke(ctx, method, request, reply, conn, options...)
+	}
+	f := newFixture(t, func(s *Server) { intercept(t, s, refuse) })
+	f.addLiveNode("n1")
+	b := webdriver.New(t, 1280, 1000)
+	b.Open(f.server.URL())
+	b.Sees("#figure-nodes", "1 of 1 healthy")
+	lacksQuorum.Store(true)
+	b.Sees("#figure-store", "No quorum")
+	b.Sees("#figure-nodes", "health is unknown; last reading: ")
+	f.stopServer()
+	b.Sees("#figure-store", "Unknown")
 }
 
 func TestAStoppedServiceStaysInThePlots(t *testing.T) {
