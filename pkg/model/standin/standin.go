@@ -18,7 +18,7 @@ var (
 )
 
 const (
-	// maxPointer and pointerPattern are from docs/spec.md of git-lfs. Extensions have their lines before the oid.
+	// maxPointer and pointerPattern follow the specification of Git LFS. Extensions have their lines before the oid.
 	maxPointer        = 1024
 	pointerPattern    = `\Aversion https://(git-lfs|hawser)\.github\.com/spec/v1\r?\n(ext-.*\n)*oid sha256:[0-9a-f]{64}\r?\nsize \d+\s*\z`
 	ciphertextPattern = `ENC\[AES256_GCM,data:[^,\s]*,iv:[^,\s]+,tag:[^,\s]+,type:\w+\]`

@@ -81,7 +81,7 @@ func (k Kind) row() classRow {
 		LoginsBlocked:      risk("keeps everybody from logging in to the nodes of {application}"),
 		DatabaseCloses:     risk("closes the port {list} of a database to its clients on other hosts"),
 		FilesLost:          risk("deletes files that never came from Git: {list}"),
-		SourceMissing:      risk("mounts an empty directory in the place of {list}"),
+		SourceMissing:      risk("mounts an empty directory instead of {list}"),
 		NodeRisk:           risk("can cost {application} data or files on {list}"),
 		Irreversible:       risk("cannot be undone"),
 		MayMigrate:         note,
