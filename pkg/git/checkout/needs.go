@@ -19,10 +19,6 @@ import (
 
 // This file decides which large files the groups need, without loading the groups. It errs on the side of fetching.
 
-// placeholder stands for a large file that was not fetched. It has the form of a pointer of Git LFS, which is never taken for content.
-const placeholder = "version https://git-lfs.github.com/spec/v1\noid sha256:" +
-	"0000000000000000000000000000000000000000000000000000000000000000\nsize 0\n"
-
 // writeNeeded replaces the placeholders of the files that the configs in a directory need.
 func (w *writer) writeNeeded(ctx context.Context, applied string) error {
 	top, err := filepath.EvalSymlinks(w.root.Name())

@@ -12,6 +12,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/corebox-os/corebox/pkg/git/remote"
+	"github.com/corebox-os/corebox/pkg/model/standin"
 	"github.com/corebox-os/corebox/pkg/testbed/gittest"
 )
 
@@ -19,14 +20,14 @@ func TestOnlyTheLargeFilesThatAGroupNeedsAreFetched(t *testing.T) {
 	git := gittest.New(t)
 	git.Git("config", "uploadpack.allowFilter", "true")
 	padding := strings.Repeat("\n", 64<<10)
-	git.Write("fleet/shop/compose.yaml", "include: [../../shared/large.yaml]\nservices:\n  web:\n    volumes:\n      - ./web site:/srv\n      - /:/host\n")
+	git.Write("fleet/shop/compose.yaml", "include: [../../shared/large.yaml]\nservices:\n  web:\n    volumes:\n      - ./web site:/srv\n      - /:/host\n# ../../shared/noted\n")
 	git.Write("fleet/Taskfile.yml", "tasks: {all: {dir: .}}")
 	git.Write("fleet/base.bu", "variant: fcos\nstorage: {files: [{contents: {local: base.bin}}]}")
 	git.Write("shared/large.yaml", "services: {db: {env_file: db.vars}}"+padding)
 	git.Write("apps/wiki/compose.yaml", "services: {wiki: {volumes: ['${FROM_A_SECRET}:/srv']}}")
 	git.Write("elsewhere/compose.yaml", "services: {other: {volumes: ['.:/srv']}}")
 	git.Write(".gitattributes", padding+"*.bin ident")
-	needed := []string{"fleet/base.bin", "fleet/shop/web site/deep/video", "shared/db.vars", "shared/linked", "apps/wiki/any"}
+	needed := []string{"fleet/base.bin", "fleet/shop/web site/deep/video", "shared/db.vars", "shared/linked", "shared/noted", "apps/wiki/any"}
 	unneeded := []string{"docs/screenshot.png", "fleet/logo.png", "fleet/shop/screenshot.png", "shared/other", "elsewhere/data"}
 	for _, name := range slices.Concat(needed, unneeded) {
 		git.Write(name, name+"$Id$"+padding)
@@ -55,7 +56,9 @@ func TestOnlyTheLargeFilesThatAGroupNeedsAreFetched(t *testing.T) {
 			assert.Equal(t, name+"$Id$", read(name), server)
 		}
 		for _, name := range unneeded {
-			assert.True(t, read(name) == placeholder, "%s: %s", server, name)
+			refusal := standin.CheckContent([]byte(read(name)))
+			assert.ErrorIs(t, refusal, standin.ErrPointer, "%s: %s", server, name)
+			assert.ErrorContains(t, refusal, "was not fetched")
 		}
 	}
 }

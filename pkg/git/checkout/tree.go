@@ -17,6 +17,7 @@ import (
 	"github.com/go-git/go-git/v5/plumbing/object"
 
 	"github.com/corebox-os/corebox/pkg/base/lists"
+	"github.com/corebox-os/corebox/pkg/model/standin"
 )
 
 const (
@@ -155,7 +156,7 @@ func (w *writer) writeEntry(ctx context.Context, name string, entry file) error 
 	}
 	if w.objects.lacks(entry.Hash) {
 		w.omitted[name] = entry
-		return w.root.WriteFile(name, []byte(placeholder), 0o644)
+		return w.root.WriteFile(name, []byte(standin.Omitted), 0o644)
 	}
 	content, err := w.read(name, entry.Hash)
 	if err != nil {

@@ -30,8 +30,22 @@ var (
 	assignment = sync.OnceValue(func() *regexp.Regexp { return regexp.MustCompile(`(?m)^\w+=` + ciphertextPattern) })
 )
 
+// Omitted stands for a large file of a followed repository that was not fetched. Its error is an ErrPointer with other advice.
+const Omitted = "corebox has not fetched this large file\n"
+
+type omittedError struct{}
+
+func (omittedError) Error() string {
+	return "it is large and was not fetched, because no config names its path; write that path on a comment line of the config"
+}
+
+func (omittedError) Unwrap() error { return ErrPointer }
+
 // CheckContent is for any file. It accepts a ciphertext, which a service may decrypt by itself.
 func CheckContent(data []byte) error {
+	if string(data) == Omitted {
+		return omittedError{}
+	}
 	if len(data) < maxPointer && pointer().Match(data) {
 		return ErrPointer
 	}
