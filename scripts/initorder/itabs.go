@@ -6,9 +6,6 @@ import (
 	"errors"
 	"fmt"
 	"os"
-	"os/exec"
-	"path/filepath"
-	"strings"
 )
 
 // At each start, Go's runtime puts all method tables (itabs) of the program into a hash table, and so touches a page of
@@ -26,15 +23,6 @@ const (
 	tableSize, tableCount, tableEntries           = 0, word, 2 * word
 )
 
-// assumptions are the lines of runtime/iface.go that this file imitates, and that a program's bytes cannot confirm.
-var assumptions = []string{
-	"return uintptr(inter.Type.Hash ^ typ.Hash)",
-	"h := itabHashFunc(inter, typ) & mask\n\tfor i := uintptr(1); ; i++ {",
-	"h += i\n\t\th &= mask",
-	"for _, md := range activeModules() {\n\t\taddModuleItabs(md)\n\t}",
-	"p := md.types + md.itaboffset\n\tend := p + md.itabsize",
-}
-
 var errLayout = errors.New("this version of Go stores its itabs in another way")
 
 // An itab is what the hash table needs of one.
@@ -43,10 +31,8 @@ type itab struct {
 	hash    uint32
 }
 
+// fillItabTable is only for a program with one of the testedRuntimes.
 func fillItabTable(name string) error {
-	if err := checkAssumptions(); err != nil {
-		return err
-	}
 	p, err := openProgram(name)
 	if err != nil {
 		return err
@@ -79,23 +65,6 @@ func fillItabTable(name string) error {
 		return errLayout
 	}
 	return os.WriteFile(name, p.bytes, 0o755)
-}
-
-func checkAssumptions() error {
-	root, err := exec.Command("go", "env", "GOROOT").Output()
-	if err != nil {
-		return fmt.Errorf("cannot find Go's source: %w", err)
-	}
-	source, err := os.ReadFile(filepath.Join(strings.TrimSpace(string(root)), "src/runtime/iface.go"))
-	if err != nil {
-		return err
-	}
-	for _, lines := range assumptions {
-		if !strings.Contains(string(source), lines) {
-			return fmt.Errorf("%w: runtime/iface.go lacks %q", errLayout, lines)
-		}
-	}
-	return nil
 }
 
 // hashTable places the itabs as the runtime's itabTableType.add does.

@@ -1,7 +1,7 @@
 // Initorder changes the order in which corebox initialises its packages, after it was linked:
 // those that the small tools need come first, and so the others come later or, when one of the
 // first does all the work, never. Go itself goes by the names of the packages. It also fills
-// the runtime's table of method tables, which each start would otherwise do.
+// the runtime's table of method tables, which each start would otherwise do, if that runtime is a tested one.
 //
 //	initorder PROGRAM
 //
@@ -43,14 +43,21 @@ func main() {
 		fmt.Fprintln(os.Stderr, "initorder: name one program")
 		os.Exit(2)
 	}
-	err := reorder(os.Args[1])
-	if err == nil {
-		err = fillItabTable(os.Args[1])
-	}
-	if err != nil {
+	if err := change(os.Args[1]); err != nil {
 		fmt.Fprintf(os.Stderr, "initorder: cannot change %s: %v\n", os.Args[1], err)
 		os.Exit(1)
 	}
+}
+
+func change(program string) error {
+	if err := reorder(program); err != nil {
+		return err
+	}
+	source, err := goSource()
+	if err != nil {
+		return err
+	}
+	return fillIfTested(program, source, os.Stderr)
 }
 
 func reorder(program string) error {

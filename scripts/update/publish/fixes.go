@@ -6,6 +6,7 @@ import (
 	"go/version"
 	"maps"
 	"os"
+	"path/filepath"
 	"slices"
 	"strings"
 	"time"
@@ -159,5 +160,19 @@ func (f *goFixes) try(taken, next goUpdates) (goUpdates, error) {
 	if err := f.takeUpdates(next); err != nil {
 		return next, err
 	}
-	return next, f.command("go", "build", "-ldflags=-s", "-o", os.DevNull, ".")
+	return next, f.buildOnTrial()
+}
+
+// buildOnTrial has the steps of `make build` that an update can break, and keeps nothing. initorder depends on the toolchain.
+func (r *run) buildOnTrial() error {
+	dir, err := os.MkdirTemp("", "corebox-trial-")
+	if err != nil {
+		return err
+	}
+	defer func() { _ = os.RemoveAll(dir) }() // it has only the program
+	program := filepath.Join(dir, "corebox")
+	if err := r.command("go", "build", "-ldflags=-w", "-o", program, "."); err != nil {
+		return err
+	}
+	return r.command("go", "run", "./scripts/initorder", program)
 }

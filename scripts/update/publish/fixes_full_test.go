@@ -43,6 +43,7 @@ case $* in
 'env GOVERSION') [ -z "$toolchain" ] || exec echo "$toolchain" ;;
 'list -m'*' go@'*) [ -d "$WORLD/proxy/golang.org" ] || exec cat "$WORLD/patch" ;;
 'run ./scripts/update/outdated'*) shift 2; exec "$WORLD/outdated" "$@" ;;
+'run ./scripts/initorder'*) exec test -s "$3" ;;
 'run ./scripts/image lock') exec cp "$WORLD/debian" rootfs/packages.lock ;;
 'run ./scripts/image'*) exec "$WORLD/image" -test.run '^TestStandInImage$' -- "$@" ;;
 esac
