@@ -44,9 +44,14 @@ func expand(text, name string) string {
 	if !strings.Contains(text, "%") {
 		return text
 	}
+	return strings.NewReplacer(nameSpecifiers(name)...).Replace(text)
+}
+
+// nameSpecifiers returns each specifier that comes from a unit's name, followed by its value.
+func nameSpecifiers(name string) []string {
 	prefix, instance, kind := splitName(name)
 	last := prefix[strings.LastIndexByte(prefix, '-')+1:]
-	return strings.NewReplacer("%%", "%", "%n", name, "%N", strings.TrimSuffix(name, kind), "%p", prefix, "%i", instance, "%j", last).Replace(text)
+	return []string{"%%", "%", "%n", name, "%N", strings.TrimSuffix(name, kind), "%p", prefix, "%i", instance, "%j", last}
 }
 
 // sharedNames returns the names whose drop-ins a unit shares with others: a-.service and service for a-b.service.

@@ -201,6 +201,10 @@ func TestSwitch(t *testing.T) {
 			before: with(disk, files{"var-srv-data.mount.d/a.conf": "[Mount]|Options=ro"}), change: files{"var-srv-data.mount.d/a.conf": ""},
 			want: "stop db var-srv-data.mount; first var-srv-data.mount; start db",
 		},
+		"a mount over a state directory": {
+			before: with(web, files{"web.service": daemon + "|StateDirectory=web"}), change: files{"var-lib-web.mount": "[Mount]|What=/dev/vdb|Where=/var/lib/web"},
+			want: "restart web; start var-lib-web.mount",
+		},
 		"a removed mount": {before: disk, change: files{"var-srv-data.mount": ""}, want: "stop db var-srv-data.mount; start db"},
 		"a line of fstab": {before: files{"/etc/fstab": "/dev/vdb /srv/a ext4 nofail"}, change: files{"/etc/fstab": "#"}, want: "stop var-srv-a.mount"},
 		"the engine's disk": {

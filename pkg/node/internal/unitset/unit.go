@@ -154,17 +154,6 @@ func (s *Set) addDependencies(u *Unit, names []string) {
 	u.triggers = s.resolve(u.triggered())
 }
 
-// paths returns the directories that a unit needs.
-func (u *Unit) paths() (dirs []string) {
-	for _, word := range u.words("RequiresMountsFor", "WantsMountsFor", "WorkingDirectory", "RootDirectory") {
-		dirs = append(dirs, strings.Trim(word, `"`))
-	}
-	if u.is(".mount", ".automount") {
-		dirs = append(dirs, path.Dir(u.settings.Last("Mount", "Where")), u.settings.Last("Mount", "What"))
-	}
-	return slices.DeleteFunc(dirs, func(dir string) bool { return !path.IsAbs(dir) })
-}
-
 // mountsOf returns the user's mount units at and above a path.
 func (s *Set) mountsOf(dir string) (names []string) {
 	for dir = path.Clean(dir); dir != "/"; dir = path.Dir(dir) {
