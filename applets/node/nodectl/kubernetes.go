@@ -33,9 +33,9 @@ func kubernetesCommand(call *cli.Call, applets cli.Table) *ucli.Command {
 	return &ucli.Command{
 		Name: "kubernetes", Usage: "Run Kubernetes on the cluster", Description: "sudo nodectl kubernetes enable\nnodectl kubernetes status",
 		Subcommands: append([]*ucli.Command{{
-			Name: "enable", Usage: "Set Kubernetes up on the nodes with the label kubernetes, or on all", Description: "sudo nodectl kubernetes enable --version 1.36", Action: k.enable,
+			Name: "enable", Usage: "Set Kubernetes up on the nodes with the label kubernetes, or on all", Description: "sudo nodectl kubernetes enable --version 1.37", Action: k.enable,
 			Flags: flags(30*time.Minute,
-				&ucli.StringFlag{Name: "version", Usage: "install `VERSION`; 1.MINOR is its latest patch", DefaultText: fmt.Sprint("1.", kubernetes.DefaultMinor)},
+				&ucli.StringFlag{Name: "version", Usage: "install `VERSION`; 1.MINOR is its latest patch", DefaultText: fmt.Sprintf("1.%d, or the newest of a bundle", kubernetes.DefaultMinor)},
 				&ucli.StringFlag{Name: "addons", Usage: "install the add-ons in `LIST`; '' is none", DefaultText: "as before, or flannel,local-path,metrics-server"},
 				&ucli.StringFlag{Name: "pod-network", Usage: "give pods addresses from `CIDR`", DefaultText: "10.244.0.0/16"},
 				&ucli.StringFlag{Name: "service-network", Usage: "give Services addresses from `CIDR`", DefaultText: "10.96.0.0/12"},
@@ -50,11 +50,11 @@ func kubernetesCommand(call *cli.Call, applets cli.Table) *ucli.Command {
 				&ucli.StringFlag{Name: "server", Usage: "reach the API at `HOST:PORT`", DefaultText: "a control-plane node"},
 				&ucli.DurationFlag{Name: "ttl", Value: 90 * 24 * time.Hour, Usage: "the certificate expires after `DURATION`"}),
 		}, {
-			Name: "upgrade", ArgsUsage: "VERSION", Usage: "Upgrade the control plane, and then one kubelet after the other", Description: "sudo nodectl kubernetes upgrade 1.37",
+			Name: "upgrade", ArgsUsage: "VERSION", Usage: "Upgrade the control plane, and then one kubelet after the other", Description: "sudo nodectl kubernetes upgrade 1.38",
 			Flags: flags(2 * time.Hour), Action: ctl.Counted(1, 1, k.upgrade),
 		}, {
 			Name: "bundle", ArgsUsage: "DIRECTORY", Usage: "Download the programs and images, for nodes without the Internet", Action: ctl.Counted(1, 1, k.bundle),
-			Description: "nodectl kubernetes bundle --version 1.36 ./bundle",
+			Description: "nodectl kubernetes bundle --version 1.37 ./bundle",
 			Flags: []ucli.Flag{
 				&ucli.StringFlag{Name: "version", Usage: "add `VERSION`; 1.MINOR is its latest patch", DefaultText: fmt.Sprint("1.", kubernetes.DefaultMinor)},
 				&ucli.StringFlag{Name: "arch", Usage: "for nodes of the architecture `ARCH`: amd64 or arm64", DefaultText: "this host's"},

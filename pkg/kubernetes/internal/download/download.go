@@ -69,8 +69,11 @@ func (m Mirror) latestURL(v plan.Version) string {
 	return fmt.Sprintf("%s/stable-1.%d.txt", m.or(upstream), v.Minor)
 }
 
-// Resolve returns the release that a person means: 1.MINOR stands for its latest patch.
+// Resolve returns the release that a person means: 1.MINOR stands for its latest patch, and "" for the mirror's default.
 func (m Mirror) Resolve(ctx context.Context, wanted string) (plan.Version, error) {
+	if wanted == "" {
+		return m.defaultVersion(ctx)
+	}
 	minor, err := plan.ParseVersion(wanted + ".0")
 	if err != nil {
 		return plan.ParseVersion(wanted)
@@ -84,6 +87,28 @@ func (m Mirror) Resolve(ctx context.Context, wanted string) (plan.Version, error
 		err = fmt.Errorf("the mirror calls %s the latest release of 1.%d", latest, minor.Minor)
 	}
 	return latest, err
+}
+
+// defaultVersion returns the newest version of a bundle. Of any other mirror, it returns the newest up to plan.DefaultMinor.
+func (m Mirror) defaultVersion(ctx context.Context) (plan.Version, error) {
+	const minorsAhead = 6 // two years of releases; a web server does not list its files
+	if m == "" {
+		return m.Resolve(ctx, fmt.Sprint("1.", plan.DefaultMinor))
+	}
+	for minor := plan.DefaultMinor + minorsAhead; minor >= plan.OldestMinor; minor-- {
+		version, err := m.Resolve(ctx, fmt.Sprint("1.", minor))
+		if errors.Is(err, errNotFound) {
+			continue
+		}
+		if err != nil || minor <= plan.DefaultMinor {
+			return version, err
+		}
+		hashes, _ := m.Hashes(ctx, version) // without them, it was not bundled
+		if (plan.Spec{Programs: hashes}).Bundled() {
+			return version, nil
+		}
+	}
+	return plan.Version{}, fmt.Errorf("cannot find a release: %s is %w; check the mirror, or give a whole version", m.latestURL(plan.Version{Minor: plan.DefaultMinor}), errNotFound)
 }
 
 // Hashes returns the published SHA-256 of each program, by ARCHITECTURE/NAME. A mirror may lack one architecture.

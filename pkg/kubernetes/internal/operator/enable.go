@@ -221,7 +221,7 @@ func apply(ctx context.Context, c *plan.Cluster, o Options, exists bool) error {
 	}
 	sameMinor := exists && "1."+fmt.Sprint(s.Version.Minor) == o.Version // the same command again must not upgrade
 	if !sameMinor {
-		version, err := mirror.Resolve(ctx, cmp.Or(wanted, fmt.Sprint("1.", plan.DefaultMinor)))
+		version, err := mirror.Resolve(ctx, wanted)
 		if err != nil {
 			return err
 		}
@@ -250,7 +250,7 @@ func Bundle(ctx context.Context, dir, arch, version, mirror, registry string) (_
 	if err := checkSources(s); err != nil {
 		return s.Version, err
 	}
-	s.Version, err = download.Mirror(mirror).Resolve(ctx, cmp.Or(version, fmt.Sprint("1.", plan.DefaultMinor)))
+	s.Version, err = download.Mirror(mirror).Resolve(ctx, version)
 	if err != nil {
 		return s.Version, err
 	}

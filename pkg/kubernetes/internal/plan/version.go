@@ -8,7 +8,7 @@ import (
 )
 
 // The minor versions of Kubernetes 1 that can be installed: the oldest, and the default.
-const OldestMinor, DefaultMinor = 33, 37
+const OldestMinor, DefaultMinor = 33, 38
 
 // A Version is a release of Kubernetes 1. The zero value stands for none.
 type Version struct{ Minor, Patch int }
