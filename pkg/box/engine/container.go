@@ -36,6 +36,9 @@ type Record struct {
 	MACs     map[string]network.HardwareAddr `json:",omitempty"` // that were asked for, by network
 	Args     []string                        // program and arguments
 
+	// SharedNames has the names by which the request has asked for other containers' namespaces. See resolveShared.
+	SharedNames map[string]string `json:",omitempty"`
+
 	// Anonymous lists the destinations of the unnamed volumes that Host does not show: those of
 	// Config.Volumes, and those of other containers. A stored record may lack it.
 	Anonymous []string `json:",omitempty"`

@@ -95,8 +95,11 @@ func (e *Engine) CreateMore(name string, ask container.CreateRequest, more More)
 	if config.WorkingDir != "" {
 		config.WorkingDir = path.Clean(config.WorkingDir)
 	}
-	if err := e.complete(host, &more); err != nil {
-		return nil, err
+	e.complete(host, &more)
+	if other, ok := strings.CutPrefix(string(host.PidMode), inContainer); ok { // Docker lets only the other namespaces' containers come later
+		if _, err := e.Find(other); err != nil {
+			return nil, wrong("%v", err)
+		}
 	}
 	if spec.IsSystem(host) && config.StopSignal == "" {
 		config.StopSignal = "SIGRTMIN+3" // halt, in the words of systemd
@@ -105,6 +108,8 @@ func (e *Engine) CreateMore(name string, ask container.CreateRequest, more More)
 		ID: NewID(), Name: name, Created: time.Now().UTC(), ImageID: imageID, Config: config, Host: host, Args: args, More: more,
 		Status: container.StateCreated, Networks: map[string]*network.EndpointSettings{}, DefaultProfile: true,
 	}
+	r.Host, r.SharedNames = e.resolveShared(&r)
+	host = r.Host
 	if ask.NetworkingConfig != nil {
 		maps.Copy(r.Networks, ask.NetworkingConfig.EndpointsConfig)
 	}
@@ -250,7 +255,7 @@ func IsID(text string) bool {
 }
 
 // complete sets what a request leaves open, for all who ask about the container later.
-func (e *Engine) complete(host *container.HostConfig, more *More) error {
+func (e *Engine) complete(host *container.HostConfig, more *More) {
 	if !host.Privileged {
 		host.MaskedPaths, host.ReadonlyPaths = spec.Paths(host)
 	}
@@ -280,21 +285,10 @@ func (e *Engine) complete(host *container.HostConfig, more *More) error {
 			host.Ulimits = append(slices.Clip(host.Ulimits), limit)
 		}
 	}
-	if other, ok := strings.CutPrefix(string(host.PidMode), inContainer); ok { // by its ID: it may get another name
-		c, err := e.Find(other)
-		if err != nil {
-			return wrong("%v", err)
-		}
-		host.PidMode = container.PidMode(inContainer + c.Record().ID)
-	}
-	return nil
 }
 
 // isPrivileges says whether an option is about getting privileges, the only one with a default.
 func isPrivileges(option string) bool { return strings.HasPrefix(option, "no-new-privileges") }
-
-// inContainer begins a mode that has a container share a namespace of another one.
-const inContainer = "container:"
 
 // Merge fills in what an image says and a request does not, and returns the program with its
 // arguments.

@@ -217,6 +217,7 @@ func (r *Record) others() []string {
 // awaitOthers waits until they run: after a restart of the machine all start at once.
 func (e *Engine) awaitOthers(c *Container) {
 	r := c.Record()
+	r.Host, _ = e.resolveShared(&r)
 	ctx, cancel := context.WithTimeout(e.ctx, othersStart)
 	defer cancel()
 	for _, id := range r.others() {

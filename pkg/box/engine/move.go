@@ -182,7 +182,9 @@ func (e *Engine) Suits(r *Record) error {
 			return fmt.Errorf("there is no network %s; create it with 'box network create'", name)
 		}
 	}
-	for _, other := range r.others() {
+	resolved := *r
+	resolved.Host, _ = e.resolveShared(r)
+	for _, other := range resolved.others() {
 		if _, err := e.Find(other); err != nil {
 			return fmt.Errorf("it cannot start without the container %s; migrate that one first", other)
 		}

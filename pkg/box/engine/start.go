@@ -50,6 +50,9 @@ func (e *Engine) start(c *Container) error {
 			return fmt.Errorf("cannot complete the incoming migration: %w", err)
 		}
 	}
+	if err := e.followShared(c); err != nil {
+		return err
+	}
 	e.reviewBinds(c, true)
 	r = c.Record()
 	starting, err := e.launch(&r)
