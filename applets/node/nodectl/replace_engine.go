@@ -12,6 +12,7 @@ import (
 	"github.com/corebox-os/corebox/pkg/app/client/apps"
 	"github.com/corebox-os/corebox/pkg/app/client/succession"
 	"github.com/corebox-os/corebox/pkg/base/arch"
+	"github.com/corebox-os/corebox/pkg/box/quadlet"
 	"github.com/corebox-os/corebox/pkg/cluster/contexts"
 	"github.com/corebox-os/corebox/pkg/cluster/registry"
 )
@@ -22,6 +23,10 @@ type (
 	engineContainers []struct {
 		Names  []string
 		Labels map[string]string
+		Mounts []struct {
+			Type, Source string
+			RW           bool
+		}
 	}
 	engineVolumes struct {
 		Volumes []struct {
@@ -59,9 +64,16 @@ func (v *replaceVerb) inspectEngine(ctx context.Context, node registry.Node) (fo
 		return found, err
 	}
 	for _, c := range containers {
-		if apps.IsByHand(c.Labels) {
-			found.Containers = append(found.Containers, strings.TrimPrefix(strings.Join(c.Names, " "), "/"))
+		if !apps.IsByHand(c.Labels) {
+			continue
 		}
+		one := succession.Container{Name: strings.TrimPrefix(strings.Join(c.Names, " "), "/"), Unit: c.Labels[quadlet.UnitLabel]}
+		for _, m := range c.Mounts {
+			if m.Type == "bind" && m.RW {
+				one.WritableBinds = append(one.WritableBinds, m.Source)
+			}
+		}
+		found.Containers = append(found.Containers, one)
 	}
 	volumes, err := askEngine[engineVolumes](ctx, engine, "/volumes")
 	for _, volume := range volumes.Volumes {

@@ -110,6 +110,10 @@ func (c *Client) readGroups(ctx context.Context, f *succession.Facts) error {
 			return fmt.Errorf("cannot read %s: %w", name, err)
 		}
 		g := succession.Group{Name: name, Selector: revision.Selector, OnlyNode: catalog.Draft{Revision: revision}.OnlyNode()}
+		g.Units, err = groups.GeneratedUnits(ctx, name)
+		if err != nil {
+			return fmt.Errorf("cannot read %s: %w", name, err)
+		}
 		g.IsBehind = slices.ContainsFunc(groups.State().Status(name).Members, func(m rollout.Member) bool {
 			return m.Node == f.New.Name && m.Selected && m.Standing != rollout.Current
 		})

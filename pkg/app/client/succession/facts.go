@@ -55,9 +55,18 @@ type Node struct {
 // Contents are what a node's engine says of itself.
 type Contents struct {
 	Architecture string
-	// Containers names those that no group has deployed.
-	Containers []string
+	// Containers are those of no application.
+	Containers []Container
 	Volumes    []Volume // all
+}
+
+// A Container is one of an engine.
+type Container struct {
+	Name string
+	// Unit is the unit of its Quadlet file, or "".
+	Unit string
+	// WritableBinds are the paths of the node that it can write to.
+	WritableBinds []string
 }
 
 // A Volume is one of an engine.
@@ -73,6 +82,8 @@ type Group struct {
 	// OnlyNode is set if the selector is just that node's name.
 	OnlyNode string
 	Services []Service
+	// Units has a pattern for path.Match for each unit that the Quadlet files of a config become.
+	Units []string
 	// IsBehind says that the group selects the new node, which lacks its revision.
 	IsBehind bool
 	// IsHalfway says that its rollout has failed without a revert, and that the last revision which worked was on the old node.

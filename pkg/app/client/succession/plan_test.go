@@ -156,6 +156,26 @@ func TestServicesThatLabelsPlace(t *testing.T) {
 	require.Equal(t, []string{"move shop (db, cron) to new", "remove old from the cluster"}, texts(Make(f)))
 }
 
+func TestAQuadletGoesWithTheOldNodeIfItIsAGroupsAndHasNoData(t *testing.T) {
+	for _, c := range []struct {
+		container      Container
+		selector, want string
+	}{
+		{container: Container{Unit: "agent.service", WritableBinds: []string{"/run/docker.sock"}}},
+		{container: Container{Unit: "worker@1.service"}},
+		{container: Container{Unit: "agent.service", WritableBinds: []string{"/srv/db"}}, want: "agent.service of group agents can write to /srv/db on old"},
+		{container: Container{Name: "mine", Unit: "mine.service"}, want: "started by hand: mine"},
+		{container: Container{Name: "mine", Unit: "agent.service"}, selector: "role=other", want: "started by hand: mine"},
+	} {
+		f, g := blogAndServer(), application("agents", c.selector)
+		g.Units = []string{"agent.service", "worker@*.service"}
+		f.Groups, f.Old.Containers = append(f.Groups, g), []Container{c.container}
+		p := Make(f)
+		require.Equal(t, c.want == "", p.Has(Remove), c)
+		require.Contains(t, strings.Join(p.Stays, "\n"), c.want)
+	}
+}
+
 func TestWhatKeepsTheOldNode(t *testing.T) {
 	pinned, perNode := service("cron"), withData(service("cache"))
 	pinned.Constraints, perNode.IsPerNode = selector(onOld), true
@@ -163,7 +183,7 @@ func TestWhatKeepsTheOldNode(t *testing.T) {
 	onNew := withData(shared(service("db")))
 	onNew.Nodes = []string{"new"}
 	for reason, change := range map[string]func(*Facts){
-		"started by hand: adminer":      func(f *Facts) { f.Old.Containers = []string{"adminer"} },
+		"started by hand: adminer":      func(f *Facts) { f.Old.Containers = []Container{{Name: "adminer"}} },
 		"volumes of no application: v":  func(f *Facts) { f.Old.Volumes = []Volume{{Name: "v", Path: "/v"}} },
 		"is in use on old":              func(f *Facts) { f.Old.Stored = []project.Stored{{Group: "unknown", Name: "/srv"}} },
 		"a node of Kubernetes":          func(f *Facts) { f.Old.InKubernetes = true },

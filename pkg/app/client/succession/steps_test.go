@@ -59,7 +59,7 @@ func TestOnlyAnEmptyNodeIsRemoved(t *testing.T) {
 	}{
 		"empty":       {func(*Facts) {}, nil},
 		"data":        {func(f *Facts) { f.Groups = []Group{application("shop", onOld, withData(service("db")))} }, []Action{AwaitDNS, Remove}},
-		"a container": {func(f *Facts) { f.Old.Containers = []string{"mine"} }, []Action{AwaitDNS, Remove}},
+		"a container": {func(f *Facts) { f.Old.Containers = []Container{{Name: "mine"}} }, []Action{AwaitDNS, Remove}},
 		"the proxy":   {func(f *Facts) { f.Groups = []Group{application(project.ProxyGroup, onOld, service("caddy"))} }, []Action{Remove}},
 		"a label":     {func(f *Facts) { f.Old.Labels["added"] = "since" }, []Action{Remove}},
 		"the replica": {func(f *Facts) { f.New.Replica = false }, []Action{Remove}},

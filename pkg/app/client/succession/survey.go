@@ -1,6 +1,7 @@
 package succession
 
 import (
+	"path"
 	"slices"
 	"strings"
 
@@ -19,7 +20,8 @@ func (p *Plan) surveyOld(f Facts, labels registry.Labels) {
 		p.surveyRecords(f, g)
 	}
 	p.surveyData(f)
-	p.surveyEngine(f)
+	p.surveyContainers(f)
+	p.surveyVolumes(f)
 	if f.Old.InKubernetes {
 		p.stayf("%s is a node of Kubernetes, whose pods and volumes this command does not move", p.Old)
 	}
@@ -68,7 +70,7 @@ func (p *Plan) surveyGroup(f Facts, g Group, labels registry.Labels) {
 func (p *Plan) surveyData(f Facts) {
 	for _, d := range f.Old.Stored {
 		isOfNoValue := d.Kind == project.OfSystem || d.Kind == project.Unchanged || d.Kind == project.OnNetwork
-		isOfNoValue = isOfNoValue || d.Kind == project.Unmanaged // surveyEngine names it
+		isOfNoValue = isOfNoValue || d.Kind == project.Unmanaged // surveyContainers or surveyVolumes names it
 		isNamed := slices.ContainsFunc(f.Group(d.Group).On(p.Old), func(s Service) bool { return s.HasData && slices.Contains(d.Services, s.Name) })
 		switch {
 		case isOfNoValue, d.Group == project.ProxyGroup:
@@ -87,11 +89,42 @@ func (p *Plan) surveyData(f Facts) {
 	}
 }
 
-// surveyEngine counts an anonymous volume only through its container.
-func (p *Plan) surveyEngine(f Facts) {
-	if names := f.Old.Containers; len(names) > 0 {
-		p.stayf("%s has containers that were started by hand: %s; deploy them with appctl, or remove them", p.Old, strings.Join(names, ", "))
+// surveyContainers lets a group's Quadlet container go with Old, unless it may have data in the node's directories.
+// surveyGroup checks that New has the group.
+func (p *Plan) surveyContainers(f Facts) {
+	var byHand []string
+	for _, c := range f.Old.Containers {
+		group := f.groupOf(c)
+		data := slices.DeleteFunc(slices.Clone(c.WritableBinds), project.IsSystemPath)
+		switch {
+		case group == "":
+			byHand = append(byHand, c.Name)
+		case len(data) > 0:
+			const format = "%s of group %s can write to %s on %s, which this command does not move; copy what you need to %s, and run 'nodectl remove %[4]s'"
+			p.stayf(format, c.Unit, group, strings.Join(data, ", "), p.Old, p.New)
+		}
 	}
+	if len(byHand) > 0 {
+		p.stayf("%s has containers that were started by hand: %s; deploy them with appctl, or remove them", p.Old, strings.Join(byHand, ", "))
+	}
+}
+
+// groupOf returns the group whose Quadlet file has made a container of Old, or "".
+func (f Facts) groupOf(c Container) string {
+	isItsUnit := func(pattern string) bool {
+		matches, _ := path.Match(strings.ReplaceAll(pattern, `\`, `\\`), c.Unit) // a unit's name has no other special character
+		return matches
+	}
+	for _, g := range f.Groups {
+		if g.Selector.Matches(f.Old.Labels) && slices.ContainsFunc(g.Units, isItsUnit) {
+			return g.Name
+		}
+	}
+	return ""
+}
+
+// surveyVolumes counts an anonymous volume only through its container.
+func (p *Plan) surveyVolumes(f Facts) {
 	var named []string
 	anonymous := 0
 	for _, v := range f.Old.Volumes {
