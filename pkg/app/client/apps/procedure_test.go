@@ -49,7 +49,7 @@ func TestTheRemovalOfANodeHasAPlanOfItsOwn(t *testing.T) {
 		require.NoError(t, err)
 		return p.Run(t.Context(), w)
 	}
-	late := &meddler{desk: desk{client: client}, at: succession.DropAddress, meddle: func() { onOld.Containers = []string{"late"} }}
+	late := &meddler{desk: desk{client: client}, at: succession.DropAddress, meddle: func() { onOld.Containers = []succession.Container{{Name: "late"}} }}
 	require.ErrorContains(t, replace(late), "started by hand: late")
 	require.True(t, c.has(layout.Nodes+"n1"))
 
