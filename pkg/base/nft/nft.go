@@ -33,8 +33,8 @@ func Inside(namespace *os.File) (*nftables.Conn, error) {
 }
 
 // prepareSocket raises the buffers' limits: a transaction is one datagram, and the kernel queues all its responses before
-// the first is read. The deadline is for the library, which waits for one response to each message, also after an error
-// that has only one.
+// the first is read. The library enlarges no buffer of a socket that has options. The deadline bounds the wait for a
+// response that does not end.
 func prepareSocket(conn *netlink.Conn) error {
 	const size = 512 << 20 // a buffer takes only what is in it
 	return errors.Join(conn.SetWriteBuffer(size), conn.SetReadBuffer(size), conn.SetDeadline(time.Now().Add(time.Minute)))
