@@ -105,6 +105,9 @@ func readBackup(config types.ServiceConfig) (*backupSettings, error) {
 		}
 	}
 	b.Schedule, b.Image = cron.Normalize(cmp.Or(b.Schedule, "daily")), cmp.Or(b.Image, resticImage)
+	if b.Image == project.FormerRestic { // the owner has chosen it, so the nodes must not take it for a default
+		b.Image = strings.TrimPrefix(b.Image, "docker.io/")
+	}
 	return &b, nil
 }
 

@@ -28,7 +28,7 @@ type vault struct {
 }
 
 var installRestic = sync.OnceValues(func() ([]byte, error) {
-	return exec.Command("sh", "../../../scripts/e2e/application/testdata/conda.sh", "restic=0.18.1").Output()
+	return exec.Command("sh", "../../../scripts/e2e/application/testdata/conda.sh", "restic=0.20.0").Output()
 })
 
 const (

@@ -47,7 +47,11 @@ func GetImages(ctx context.Context, root local.Root, group string, services []pr
 			return fmt.Errorf("cannot get the files of service %s: %w", s.Name, err)
 		}
 	}
-	return f.PrepareEngine(ctx, services)
+	if err := f.PrepareEngine(ctx, services); err != nil {
+		return err
+	}
+	updateRestic(ctx, root, services)
+	return nil
 }
 
 // GetRepository returns a service with only what its repository needs, and gets restic's image. The replicas

@@ -80,10 +80,14 @@ type Backup struct {
 // Values in a Backup.
 const (
 	NoTrials         time.Duration = -1
-	DefaultRestic                  = "docker.io/restic/restic:0.18.1"
+	DefaultRestic                  = "docker.io/restic/restic:0.20.0"
 	PasswordVariable               = "RESTIC_PASSWORD"
 	CredentialsDir                 = "/corebox/" // + the key of a file in the Compose file
 )
+
+// FormerRestic is the default that stored settings and revisions may still name. A node runs DefaultRestic in its place
+// once it has that image, and changes nothing that is stored. See docs/adr/0262-the-default-restic-moves-on-the-node.md.
+const FormerRestic = "docker.io/restic/restic:0.18.1"
 
 // IsInDirectory reports whether the repository is a path of the service's node.
 func (b Backup) IsInDirectory() bool { return strings.HasPrefix(b.Repository, "/") }

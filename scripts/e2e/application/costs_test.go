@@ -67,7 +67,7 @@ type race struct {
 
 func newRace(t *testing.T) *race {
 	o := newPlainOperator(t, 1)
-	r := &race{operator: o, n: o.Nodes[0], dir: o.Dir + "/shop", path: o.conda("restic=0.18.1") + "/bin:" + os.Getenv("PATH")}
+	r := &race{operator: o, n: o.Nodes[0], dir: o.Dir + "/shop", path: o.conda("restic=0.20.0") + "/bin:" + os.Getenv("PATH")}
 	r.pushRestic()
 	r.startS3()
 	r.plain("restic init -q")

@@ -113,7 +113,7 @@ func (w *estate) seal(key []byte, text string) []byte {
 }
 
 func (w *estate) restic(repository string, args ...string) ([]byte, error) {
-	cmd := exec.CommandContext(w.T.Context(), w.conda("restic=0.18.1")+"/bin/restic", append([]string{"--no-cache", "--repo", destinationURL + "/" + repository}, args...)...)
+	cmd := exec.CommandContext(w.T.Context(), w.conda("restic=0.20.0")+"/bin/restic", append([]string{"--no-cache", "--repo", destinationURL + "/" + repository}, args...)...)
 	cmd.Env, cmd.Stderr = []string{"RESTIC_PASSWORD=" + passwordOf(repository)}, w.T.Output()
 	return cmd.Output()
 }

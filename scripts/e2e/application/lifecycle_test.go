@@ -22,7 +22,7 @@ func TestDeployMoveBackUpAndRestore(t *testing.T) {
 		n.PowerOn()
 	}
 	o.push("registry.test/busybox:1", o.layer(nil), v1.Config{})
-	o.push("restic/restic:0.18.1", o.layer(nil, "/usr/bin/restic"), v1.Config{})
+	o.push("restic/restic:0.20.0", o.layer(nil, "/usr/bin/restic"), v1.Config{})
 	o.Boot()
 	o.FormCluster(1)
 	first.Await("", "nodectl settings --heartbeat 10s") // a busy host must not make a node count as down

@@ -36,7 +36,7 @@ func TestAFailedUpgradeLosesNoWrite(t *testing.T) {
 	need.Programs(t, "/usr/bin/restic")
 	sequence.Replay(t, func(t *testing.T) sequence.World {
 		o := newNotesNodes(t, 1)
-		o.push("restic/restic:0.18.1", o.layer(nil, "/usr/bin/restic"), v1.Config{})
+		o.push("restic/restic:0.20.0", o.layer(nil, "/usr/bin/restic"), v1.Config{})
 		o.Check(os.Mkdir(o.Nodes[0].Dir+"/var/snapshots", 0o700))
 		return newShelf(o, o.Nodes[0], "/var/snapshots")
 	}, `

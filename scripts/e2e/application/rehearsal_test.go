@@ -182,7 +182,7 @@ func TestAnOldServerLearnsThatItWasReplaced(t *testing.T) {
 
 	o.Step("it tells the owner, and stops nothing", func() {
 		n.Run("systemctl stop noded")
-		o.Host(o.conda("restic=0.18.1")+"/bin/restic", "-r", n.Dir+"/var/snapshots/_cluster", "--password-file", o.Dir+"/password", "--no-cache",
+		o.Host(o.conda("restic=0.20.0")+"/bin/restic", "-r", n.Dir+"/var/snapshots/_cluster", "--password-file", o.Dir+"/password", "--no-cache",
 			"backup", "--host", "_cluster", "--tag", fmt.Sprintf("cluster,cluster=new,replaces=%s@%d", cluster, replaced.Unix()), dir)
 		n.Run("systemctl start noded")
 		n.Await("node1: replaced: another cluster was restored in the place of this one", "nodectl problems; true")

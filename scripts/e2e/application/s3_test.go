@@ -21,10 +21,12 @@ const (
 	s3Secret  = "a-secret-of-s3"
 )
 
-// pushRestic puts conda-forge's build of the same version in the place of the default image.
+// pushRestic puts builds of the same versions in the place of the default image, and of the one of earlier releases.
 func (s *site) pushRestic() {
-	program := s.conda("restic=0.18.1") + "/bin/restic"
-	s.push("restic/restic:0.18.1", s.layer(map[string]string{"restic": program}, "/usr/bin/env"), v1.Config{}) // which brings the dynamic loader
+	for _, version := range []string{"0.18.1", "0.20.0"} {
+		program := s.conda("restic="+version) + "/bin/restic"
+		s.push("restic/restic:"+version, s.layer(map[string]string{"restic": program}, "/usr/bin/env"), v1.Config{}) // which brings the dynamic loader
+	}
 }
 
 // startS3 runs MinIO, which scripts/kv/peers/minio must have installed: the lab has no way out.

@@ -38,7 +38,7 @@ func newSavedShop(t *testing.T) (o *operator, old, next *lab.Node) {
 		n.PowerOn()
 	}
 	o.push("registry.test/busybox:1", o.layer(nil), v1.Config{})
-	o.push("restic/restic:0.18.1", o.layer(nil, "/usr/bin/restic"), v1.Config{})
+	o.push("restic/restic:0.20.0", o.layer(nil, "/usr/bin/restic"), v1.Config{})
 	o.Boot()
 	for _, n := range o.Nodes {
 		n.Await("", "systemctl is-active sshd")

@@ -127,7 +127,7 @@ func TestTheOwnerHearsAndFixesArrive(t *testing.T) {
 	})
 	o.Step("appctl ends with a line about a failing backup", func() {
 		o.push("registry.test/busybox:1", o.layer(nil), v1.Config{})
-		o.push("restic/restic:0.18.1", o.layer(nil), v1.Config{})
+		o.push("restic/restic:0.20.0", o.layer(nil), v1.Config{})
 		n.Run("mkdir -p /var/backups/db")
 		o.Write(o.Dir+"/shop/compose.yaml", unsavedProject)
 		o.appctl(o.Dir+"/shop", "deploy")

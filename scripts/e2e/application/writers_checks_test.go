@@ -23,7 +23,7 @@ import (
 func (w *writtenWorld) plainRestic(args ...string) []byte {
 	settings, err := w.commandIn(w.dir, "appctl", "backups", "--show-password").Output()
 	w.Check(err)
-	words := []string{"-c", string(settings) + "\nexec \"$@\"", "sh", w.conda("restic=0.18.1") + "/bin/restic", "--no-cache", "--no-lock", "--quiet"}
+	words := []string{"-c", string(settings) + "\nexec \"$@\"", "sh", w.conda("restic=0.20.0") + "/bin/restic", "--no-cache", "--no-lock", "--quiet"}
 	cmd := exec.Command("sh", append(words, args...)...)
 	cmd.Env, cmd.Stderr = []string{"HOME=" + w.Dir}, w.T.Output()
 	output, err := cmd.Output()

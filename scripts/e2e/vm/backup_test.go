@@ -91,7 +91,7 @@ func serveImagesForBackups(t *testing.T) int {
 	t.Cleanup(server.Close)
 	address := server.Listener.Addr().String()
 
-	restic := strings.TrimSpace(command(t, exec.Command("sh", "../application/testdata/conda.sh", "restic=0.18.1"))) + "/bin"
+	restic := strings.TrimSpace(command(t, exec.Command("sh", "../application/testdata/conda.sh", "restic=0.20.0"))) + "/bin"
 	pushImage(t, address+"/restic", v1.Config{Env: []string{"PATH=/bin:" + restic}}, t.TempDir(), restic+"/restic", "/usr/bin/env") // which brings the dynamic loader
 
 	found, _ := filepath.Glob("/usr/lib/postgresql/*/bin/initdb") // the pattern is valid

@@ -25,7 +25,7 @@ volumes: {data: {driver_opts: {size: 20m}}}
 
 // TestRestoreIntoAVolumeWithASize needs the node's kernel for its quotas. Two copies of the data exceed the size.
 func TestRestoreIntoAVolumeWithASize(t *testing.T) {
-	prefix, err := exec.Command("sh", "../application/testdata/conda.sh", "restic=0.18.1").Output()
+	prefix, err := exec.Command("sh", "../application/testdata/conda.sh", "restic=0.20.0").Output()
 	require.NoError(t, err)
 	image, err := exec.Command("tar", "-ch", "-C", strings.TrimSpace(string(prefix)), "bin/restic", "-C", "/usr", "bin/busybox", "-C", "/", "--no-recursion", "tmp", "lib64/ld-linux-x86-64.so.2").Output()
 	require.NoError(t, err)

@@ -57,9 +57,9 @@ func ReadDestination(ctx context.Context, run RunRestic, d Destination, id strin
 }
 
 // resticFor returns the image for the new cluster. The saved one may be nil. Of two with one name, it takes the one that has
-// just read the destination, because the registry may have dropped the saved digest.
+// just read the destination, because the registry may have dropped the saved digest. The former default gives way too.
 func resticFor(former, current *project.Image) *project.Image {
-	if former == nil || former.Name == current.Name {
+	if former == nil || former.Name == current.Name || former.Name == project.FormerRestic {
 		return current
 	}
 	return former

@@ -14,5 +14,6 @@ func TestARecoveryNeedsNoEarlierDigestOfRestic(t *testing.T) {
 	chosen := &project.Image{Name: "example.com/with-rclone:1", Pinned: "example.com/with-rclone@sha256:3"}
 	require.Same(t, current, resticFor(dropped, current))
 	require.Same(t, current, resticFor(nil, current))
+	require.Same(t, current, resticFor(&project.Image{Name: project.FormerRestic}, current))
 	require.Same(t, chosen, resticFor(chosen, current))
 }

@@ -60,7 +60,21 @@ func (one Run) onlyReads() bool {
 	return isReader && slices.Contains(one.Args, "--no-lock")
 }
 
-func (r *Repository) container(one Run) client.ContainerCreateOptions {
+// image returns the image that runs: the one that the settings name, or the present default in place of the former.
+// Package supply pulls that.
+func (r *Repository) image(ctx context.Context) project.Image {
+	named := r.Service.Restic()
+	if named.Name != project.FormerRestic {
+		return named
+	}
+	found, err := r.Op.Boxd().ImageInspect(ctx, project.DefaultRestic)
+	if err != nil {
+		return named
+	}
+	return project.Image{Name: project.DefaultRestic, Pinned: found.ID}
+}
+
+func (r *Repository) container(one Run, image project.Image) client.ContainerCreateOptions {
 	environment := []string{"RESTIC_REPOSITORY=" + r.Settings.Repository, "RESTIC_PROGRESS_FPS=0.1"}
 	mounts, root := slices.Clip(one.Mounts), "/"
 	if one.ViewMount != "" { // restic writes to its cache between its last read and the snapshot
@@ -71,7 +85,7 @@ func (r *Repository) container(one Run) client.ContainerCreateOptions {
 		environment = append(environment, "TMPDIR="+path.Join(root, "tmp"))
 	}
 	if one.ViewMount != "" && r.Settings.Environment["RESTIC_FEATURES"] == "" {
-		environment = append(environment, featuresForViews(r.Service.Restic())...)
+		environment = append(environment, featuresForViews(image)...)
 	}
 	for name, value := range r.Settings.Environment {
 		environment = append(environment, name+"="+value)
@@ -93,7 +107,7 @@ func (r *Repository) container(one Run) client.ContainerCreateOptions {
 		host.SecurityOpt = []string{noProbes}
 	}
 	config := &container.Config{
-		Image: r.Service.Restic().Pinned, Entrypoint: []string{"restic"}, Cmd: one.Args, Env: environment, User: "0:0", Hostname: r.hostname,
+		Image: image.Pinned, Entrypoint: []string{"restic"}, Cmd: one.Args, Env: environment, User: "0:0", Hostname: r.hostname,
 		StopSignal: "SIGINT", // at which it unlocks the repository
 	}
 	if one.Stdin != nil {
@@ -185,7 +199,7 @@ func (r *Repository) RunOnce(ctx context.Context, one Run) error {
 	if rehearsal.IsOn(r.Op.Node.Root) && !one.onlyReads() {
 		return rehearsal.ErrReadOnly
 	}
-	created, err := r.Op.Boxd().ContainerCreate(ctx, r.container(one))
+	created, err := r.Op.Boxd().ContainerCreate(ctx, r.container(one, r.image(ctx)))
 	if err != nil {
 		return fmt.Errorf("cannot start restic: %w", err)
 	}
@@ -261,7 +275,8 @@ func Decode[T any](ctx context.Context, r *Repository, one Run) (value T, err er
 // featuresForViews returns the variables that keep a view's device number out of a snapshot. That changes from mount to
 // mount, and restic would then store all directories again. It refuses a feature that it does not know, so only a known release gets it.
 func featuresForViews(restic project.Image) []string {
-	if !strings.Contains(restic.Name, "restic/restic:0.18.") {
+	isOf := func(series string) bool { return strings.Contains(restic.Name, "restic/restic:"+series+".") }
+	if !slices.ContainsFunc([]string{"0.18", "0.19", "0.20"}, isOf) {
 		return nil
 	}
 	return []string{"RESTIC_FEATURES=device-id-for-hardlinks"}

@@ -10,5 +10,6 @@ import (
 
 func TestTheDefaultResticStoresNoDeviceNumberOfAView(t *testing.T) {
 	require.NotEmpty(t, featuresForViews(project.Image{Name: project.DefaultRestic}), "see whether 'restic features' of the new release lists it")
+	require.NotEmpty(t, featuresForViews(project.Image{Name: project.FormerRestic}))
 	require.Empty(t, featuresForViews(project.Image{Name: "restic/restic:latest"}))
 }
