@@ -33,7 +33,7 @@ func groupVerb(verb string) string {
 		return "delete"
 	case "ls":
 		return "list"
-	case "status", "history", "rollback", "move", "backup", "snapshots", "restore", "run-job":
+	case "status", "history", "rollback", "move", "backup", "snapshots", "restore", "run-job", "rename":
 		return verb
 	}
 	return ""

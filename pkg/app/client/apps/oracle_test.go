@@ -272,12 +272,12 @@ func (o *operator) isDone(r result, cmd command) bool {
 
 // chosenRows returns those of the snapshot that a restore names, or of the application's latest in its repository.
 func (o *operator) chosenRows(r result, cmd command) (rows []int) {
-	repository := r.before.SavedTo
+	declared := r.before.Repository
 	if cmd.file != nil {
-		repository = o.repositoryOf(cmd.Application, cmd.file.Repository)
+		declared = cmd.file.Repository
 	}
 	for _, s := range r.snapshots {
-		isLatest := cmd.Restore.Snapshot == "" && s.Group == cmd.Application && s.repository == repository
+		isLatest := cmd.Restore.Snapshot == "" && s.repository == o.repositoryOf(s.Group, declared) // also under a former name
 		if isLatest || s.ID[:8] == cmd.Restore.Snapshot {
 			rows = s.data.Rows
 		}

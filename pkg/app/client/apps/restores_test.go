@@ -244,3 +244,25 @@ func TestARenamedServiceIsOfferedTheSnapshotOfItsFormerName(t *testing.T) {
 	c.succeed(restoreOf("former", "db"))
 	require.Equal(t, []int{1}, c.view().Rows)
 }
+
+func TestARenamedApplicationKeepsItsBackups(t *testing.T) {
+	c := newShop(t)
+	before, saved := c.view(), c.snapshots[0]
+	as := func(name string, cmd command) command {
+		cmd.Application = name
+		return cmd
+	}
+	for _, names := range [][2]string{{"shop", "market"}, {"market", "store"}} {
+		c.succeed(command{Intent: plan.Intent{Verb: plan.Rename, Application: names[0], NewName: names[1], Yes: true}, file: &before.file})
+	}
+	require.NotContains(t, c.outputOf(as("store", restoreOf(""))), "sends mail", "it is no copy")
+	require.Equal(t, saved.data.Rows, c.view().Rows)
+	require.Empty(t, c.fetches[0].From, "a node puts no copy into the volumes of its origin")
+
+	c.locked(c.write)
+	c.succeed(as("store", yes(plan.Intent{Verb: plan.BackUp})))
+	latest := c.view().Rows
+	c.locked(c.write)
+	c.succeed(as("store", restoreOf("")))
+	require.Equal(t, latest, c.view().Rows)
+}

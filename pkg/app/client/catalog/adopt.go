@@ -3,11 +3,13 @@ package catalog
 import (
 	"context"
 	"fmt"
+	"maps"
 	"slices"
 
 	"github.com/corebox-os/corebox/pkg/app/client/plan"
 	"github.com/corebox-os/corebox/pkg/app/store/placement"
 	"github.com/corebox-os/corebox/pkg/app/store/records"
+	"github.com/corebox-os/corebox/pkg/base/lists"
 	"github.com/corebox-os/corebox/pkg/control/rollout"
 	"github.com/corebox-os/corebox/pkg/model/project"
 )
@@ -18,7 +20,7 @@ func (c *Catalog) inheritDataNodes(ctx context.Context, d Draft, pl placement.Re
 		return nil
 	}
 	if c.InEffect(d.Consents.Adopt).Digest != "" && !d.IsRename {
-		return fmt.Errorf("group %s still uses its data; 'nodectl group rename %[1]s %s -f FILE' stops it, and hands that over", d.Consents.Adopt, pl.Group)
+		return fmt.Errorf("group %s still uses its data; %s stops it, and hands that over", d.Consents.Adopt, c.Words.Quote("rename", d.Consents.Adopt, pl.Group, "-f", "FILE"))
 	}
 	_, before, err := c.pastDataNodes(ctx, d.Consents.Adopt)
 	if err != nil {
@@ -39,6 +41,22 @@ func (c *Catalog) inheritDataNodes(ctx context.Context, d Draft, pl placement.Re
 		}
 	}
 	return nil
+}
+
+// renamedTo + NAME is the note of the revision that deletes a renamed group.
+const renamedTo = "renamed to "
+
+// FormerNames returns the names that an application has had, the latest first. It lacks a name that has been used again since.
+func (c *Catalog) FormerNames(name string) (names []string) {
+	names = []string{name}
+	for i := 0; i < len(names); i++ {
+		for _, other := range slices.Sorted(maps.Keys(c.Groups)) {
+			if last := c.Groups[other].Latest(); last.Digest == "" && last.Note == renamedTo+names[i] {
+				names = lists.AppendNew(names, other)
+			}
+		}
+	}
+	return names[1:]
 }
 
 // Renaming drafts the deletion of a Compose group, and the first revision of the group that adopts its data. The file is
@@ -65,6 +83,6 @@ func (c *Catalog) Renaming(ctx context.Context, from, to string, s plan.Source) 
 	}
 	deletion = c.Draft(from, nil)
 	deletion.Strategy = rollout.Strategy{Parallel: deletion.Strategy.Parallel} // the successor waits for all nodes
-	deletion.Settle, deletion.Note, successor.Note = 0, "renamed to "+to, records.RenamedFrom+from
+	deletion.Settle, deletion.Note, successor.Note = 0, renamedTo+to, records.RenamedFrom+from
 	return deletion, successor, nil
 }

@@ -127,6 +127,8 @@ type Snapshot struct {
 	// IsUnfinished says that its backup has no record, or has lost a snapshot. Lacks names the services that have failed in it.
 	IsUnfinished bool     `json:"unfinished,omitempty"`
 	Lacks        []string `json:"lacks,omitempty"`
+
+	former string // the former name of its application, if it is only in that name's repository
 }
 
 // describeAll takes the whole listing of a repository, and returns its snapshots by their IDs.
@@ -178,7 +180,22 @@ func (r *Reader) Snapshots(ctx context.Context, d catalog.Draft, names []string)
 	if err != nil {
 		return nil, err
 	}
-	all := []Snapshot{}
+	all, err := r.appendSnapshots(ctx, []Snapshot{}, p, names, "")
+	if err != nil {
+		return nil, err
+	}
+	for _, former := range r.Catalog.FormerNames(p.Draft.Group) {
+		more, err := r.appendSnapshots(ctx, all, r.asFormer(p, former), names, former)
+		if err != nil {
+			r.warnf("under the former name %s: %v", former, err)
+			continue
+		}
+		all = more
+	}
+	return all, nil
+}
+
+func (r *Reader) appendSnapshots(ctx context.Context, all []Snapshot, p catalog.Project, names []string, former string) ([]Snapshot, error) {
 	for _, name := range names {
 		listing, err := r.listAll(ctx, p, name, r.readerOf(p.Entry(name)))
 		if err != nil {
@@ -187,6 +204,9 @@ func (r *Reader) Snapshots(ctx context.Context, d catalog.Draft, names []string)
 		described := describeAll(listing)
 		for _, s := range ofService(p, name, listing) {
 			one := described[s.ID]
+			if former != "" { // the present name counts its backups anew
+				one.former, one.Backup = former, 0
+			}
 			if p.Services[p.Index(name)].Inherited == nil { // or else it may be of a service that the project no longer has
 				one.Service = name
 			}

@@ -73,7 +73,7 @@ func (r *restoration) wantCopy(ctx context.Context) (err error) {
 
 // chooseConfinement makes no copy of an application that gets its own data back, or that takes over from a removed one.
 func (r *restoration) chooseConfinement(ctx context.Context) {
-	getsOwnData := r.Catalog.OriginOf(ctx, r.From) == r.group
+	getsOwnData := r.Catalog.OriginOf(ctx, r.From) == r.group || r.isOfFormer()
 	takesOver := r.Catalog.IsRemoved(r.From) && !r.Catalog.IsConfinedAt(ctx, r.From, r.Catalog.BeforeRemoval(r.From))
 	if !getsOwnData && !takesOver {
 		r.copyOf, r.project.Draft.Confinement = r.From, catalog.Confine
@@ -91,6 +91,10 @@ func (r *restoration) readBoth(ctx context.Context) (err error) {
 	if err != nil {
 		return err
 	}
+	if r.isOfFormer() {
+		r.origin = r.asFormer(r.project, r.From)
+		return nil
+	}
 	if r.Catalog.InEffect(r.From).Digest != "" || r.Catalog.Backups == nil {
 		r.origin, err = r.Catalog.Current(ctx, r.From)
 		return err
@@ -105,6 +109,9 @@ func (r *restoration) readBoth(ctx context.Context) (err error) {
 }
 
 func (r *restoration) checkApart(ctx context.Context) error {
+	if r.isOfFormer() {
+		return nil
+	}
 	revision := r.Catalog.InEffect(r.From)
 	isRemoved := revision.Digest == ""
 	if isRemoved { // its data has stayed

@@ -64,6 +64,10 @@ func (r *Reader) WantRestore(ctx context.Context, c *Change, file catalog.Draft)
 	if i.Verb == plan.Undo {
 		return restore.wantUndo(ctx)
 	}
+	if restore.From == "" {
+		restore.From = restore.formerWithSnapshot(ctx)
+		c.Intent.Restore.From = restore.From
+	}
 	if restore.From != "" {
 		return restore.wantCopy(ctx)
 	}
@@ -132,8 +136,8 @@ func (r *restoration) want(ctx context.Context) (err error) {
 // completeWith is complete for data that comes from snapshots.
 func (r *restoration) completeWith(ctx context.Context, sources []source) error {
 	for _, from := range r.inOrderOfFetching(sources) {
-		r.change.Arrivals = append(r.change.Arrivals, plan.Arrival{Service: from.service, Origin: "the " + DescribeSnapshot(from.Snapshot) + r.ofOrigin(), CopyOf: r.From})
-		if from.written != nil && r.From == "" { // a copy is confined, and no other server knows it
+		r.change.Arrivals = append(r.change.Arrivals, plan.Arrival{Service: from.service, Origin: "the " + DescribeSnapshot(from.Snapshot) + r.ofOrigin(), CopyOf: r.stranger()})
+		if from.written != nil && r.stranger() == "" { // a copy is confined, and no other server knows it
 			r.change.addReplication(from.service, from.written.Replication)
 		}
 		saved, _ := from.recorded(from.Service()) // without a definition, nothing is known
@@ -187,7 +191,7 @@ func (r *restoration) requestFetches(ctx context.Context, sources []source) erro
 			return err
 		}
 		r.change.Requests[s.Name] = transfer.Request{
-			Verb: transfer.Fetch, Services: services, Snapshot: from.ID, Listed: from.listed, From: r.From,
+			Verb: transfer.Fetch, Services: services, Snapshot: from.ID, Listed: from.listed, From: r.stranger(),
 			LoadTimeout: r.LoadTimeout, AcceptsGaps: r.AcceptsGaps, IsNamed: from.isNamed,
 		}
 	}
