@@ -17,6 +17,7 @@ import (
 	"github.com/corebox-os/corebox/pkg/app/client/plan"
 	"github.com/corebox-os/corebox/pkg/app/store/records"
 	"github.com/corebox-os/corebox/pkg/base/cli"
+	"github.com/corebox-os/corebox/pkg/cluster/registry"
 	"github.com/corebox-os/corebox/pkg/model/project"
 )
 
@@ -46,6 +47,9 @@ func (a *verbs) changeCommands() []*ucli.Command {
 	}, {
 		Name: "scale", ArgsUsage: "SERVICE=NUMBER...", Usage: "Set the number of containers on each node, until the next deploy", Description: "appctl scale web=3",
 		Flags: appverb.ChangeFlags(), Action: a.scale,
+	}, {
+		Name: "rename", ArgsUsage: "NEW-NAME", Usage: "Start the application under another name, with its data and its backups", Description: "appctl rename store\nappctl rename store -p shop",
+		Flags: appverb.ChangeFlags("profile", "no-backup"), Action: ctl.Counted(2, 2, a.rename),
 	}, {
 		Name: "rm", Usage: "Remove the application, and keep its data", Description: "appctl rm", Flags: appverb.ChangeFlags(), Action: a.remove,
 	}, a.httpsCommand()}
@@ -90,6 +94,27 @@ func (a *verbs) scale(ctx *ucli.Context) error {
 		i.Replicas[name] = number
 	}
 	return a.Do(ctx, i)
+}
+
+func (a *verbs) rename(ctx *ucli.Context) error {
+	i, err := a.Intent(ctx, plan.Rename)
+	if err := cmp.Or(err, a.requireFiles()); err != nil {
+		return err
+	}
+	i.NewName, i.Services = strings.ReplaceAll(ctx.Args().Get(1), "_", "-"), nil
+	if err := registry.CheckName(i.NewName); err != nil {
+		return cli.Usagef("%w", err)
+	}
+	if i.NewName == i.Application {
+		return cli.Usagef("the project is named %s already; give the name that the application has now with -p", i.NewName)
+	}
+	if err := a.Do(ctx, i); err != nil || i.DryRun {
+		return err
+	}
+	if a.project.Name != ctx.Args().Get(1) {
+		a.Sayf("now put 'name: %s' at the top of the Compose file, so that further commands mean this application", i.NewName)
+	}
+	return nil
 }
 
 // remove also says what stays, with its size.
@@ -141,7 +166,7 @@ func (a *verbs) dataCommands() []*ucli.Command {
 		Name: "restore", ArgsUsage: "[SERVICE...]", Usage: "Bring the application back from a backup", Description: "appctl restore\nappctl restore db --snapshot 4f1c9a2e\nappctl restore -p shop-staging --from shop",
 		Flags:  append(appverb.ChangeFlags(append(appverb.RestoreOptions(), "change-env-file", "profile")...), deploy, pull, ctl.BuildOnFlag()),
 		Action: a.withProjectIfGone(a.Do),
-	}, a.backupsCommand(), a.leftoversCommand()}
+	}, a.backupsCommand(), a.leftoversCommand(), a.salvageCommand()}
 }
 
 // withProjectIfGone reads the project's files only with --deploy, or if the cluster does not have the application, as after its loss.

@@ -37,7 +37,7 @@ func TestEveryVerbThatChangesSomethingPassesItsConsentOn(t *testing.T) {
 	}
 	changing := map[string]consentReader{
 		"deploy": ofIntent, "rollback": ofIntent, "stop": ofIntent, "start": ofIntent, "restart": ofIntent, "scale": ofIntent, "rm": ofIntent,
-		"run-job": ofIntent, "move": ofIntent, "backup": ofIntent, "restore": ofIntent, "https": ofProxy, "backups": ofBackups,
+		"rename": ofIntent, "run-job": ofIntent, "move": ofIntent, "backup": ofIntent, "restore": ofIntent, "https": ofProxy, "backups": ofBackups,
 	}
 	withoutPlan := []string{"ls", "status", "logs", "history", "snapshots", "exec", "run", "cp", "forward", "export"}
 	for _, command := range newVerbs(&cli.Call{}, nil).app().Commands {
@@ -46,7 +46,7 @@ func TestEveryVerbThatChangesSomethingPassesItsConsentOn(t *testing.T) {
 			require.False(t, slices.ContainsFunc(command.Flags, isConsent), command.Name)
 			continue
 		}
-		if command.Name == "leftovers" { // see the next test
+		if command.Name == "leftovers" || command.Name == "salvage" { // see the next test, and TestALeftoverGoesIntoAVolume
 			continue
 		}
 		require.Contains(t, changing, command.Name, "list the verb here, and in everyConsent of package apps")

@@ -44,7 +44,7 @@ func (r *reader) service(name string) (project.Service, project.Placement, error
 	if err := r.takeSettings(d.config, &d.Service); err != nil {
 		return d.Service, placement, err
 	}
-	for _, step := range []func() error{d.check, d.checkUlimits, d.warnIgnored, d.warnOfUpdateConfig, d.checkDrivers, d.checkPaths, d.takeTasks, d.takeMounts, d.takeConfigs, d.takeSecrets, d.takePorts, d.takeRoutes, d.encode, d.takeEgress} {
+	for _, step := range []func() error{d.check, d.checkUlimits, d.warnIgnored, d.warnOfUpdateConfig, d.checkDrivers, d.checkPaths, d.takeTasks, d.takeMounts, d.takeDisposable, d.takeConfigs, d.takeSecrets, d.takePorts, d.takeRoutes, d.encode, d.takeEgress} {
 		if err := step(); err != nil {
 			return d.Service, placement, err
 		}

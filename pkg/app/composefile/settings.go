@@ -24,7 +24,7 @@ func projectKeys() []string {
 }
 
 func serviceKeys() []string {
-	return []string{"volumes", "standby", "lock", "address", "ttl", scheduleKey, timezoneKey, timeoutKey, backupKey, privatePorts, httpsKey, certificateKey, checkKey, redirectKey, authKey, trustedKey, stripKey, autoUpdateKey, metadataKey, confinedKey}
+	return []string{"volumes", "standby", "lock", "address", "ttl", scheduleKey, timezoneKey, timeoutKey, backupKey, privatePorts, httpsKey, certificateKey, checkKey, redirectKey, authKey, trustedKey, stripKey, autoUpdateKey, metadataKey, confinedKey, disposableKey}
 }
 
 // checkKeys refuses a mapping that has other keys than the valid keys.
@@ -65,7 +65,7 @@ func readExtension(extensions types.Extensions, keys []string) (map[string]strin
 	}
 	settings := map[string]string{}
 	for _, key := range slices.Sorted(maps.Keys(given)) {
-		if key == backupKey || key == privatePorts || key == httpsKey || slices.Contains(siteKeys(), key) { // see readBackup, publishPrivatePorts and takeRoutes
+		if slices.Contains(append(siteKeys(), backupKey, privatePorts, httpsKey, disposableKey), key) { // each has a reader of its own
 			continue
 		}
 		switch given[key].(type) {

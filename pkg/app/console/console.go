@@ -46,6 +46,12 @@ type Copy struct {
 	FollowLink bool   `json:"followLink,omitempty"`
 	Snapshot   string `json:"snapshot,omitempty"` // the beginning of an ID, or "latest"
 	Dump       bool   `json:"dump,omitempty"`     // the snapshot's dump is wanted, under the name Path
+
+	// Salvage says that the files come from a leftover of the service. They are at Path there, or else at the targets of its mounts.
+	Salvage  bool   `json:"salvage,omitempty"`
+	Leftover string `json:"leftover,omitempty"` // the beginning of its name
+	Mount    string `json:"mount,omitempty"`    // the target that gets Path
+	DryRun   bool   `json:"dryRun,omitempty"`   // the node only says what it would copy
 }
 
 // A Size is the size of a terminal.

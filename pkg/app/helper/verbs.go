@@ -23,6 +23,7 @@ import (
 	"github.com/corebox-os/corebox/pkg/app/reconcile/observe"
 	"github.com/corebox-os/corebox/pkg/app/reconcile/spec"
 	"github.com/corebox-os/corebox/pkg/app/reconcile/state"
+	"github.com/corebox-os/corebox/pkg/base/lists"
 	"github.com/corebox-os/corebox/pkg/box/entrance"
 	"github.com/corebox-os/corebox/pkg/box/projectdir"
 	"github.com/corebox-os/corebox/pkg/model/condition"
@@ -395,6 +396,9 @@ func (n node) preview(ctx context.Context, o project.Outline) (lines []project.O
 	if !o.Steps {
 		p.Steps = nil
 	}
+	if err := inventory.MarkDiscards(ctx, observer.Engine, facts, p); err != nil {
+		return nil, err
+	}
 	redact := observe.Redactor(observer.Local)
 	for _, step := range p.Steps {
 		lines = append(lines, project.OutlineReply{Step: redacted(redact, step)})
@@ -408,6 +412,7 @@ func (n node) preview(ctx context.Context, o project.Outline) (lines []project.O
 
 func redacted(redact func(string) string, planned project.PlannedStep) *project.PlannedStep {
 	planned.Text, planned.Step.Irreversible = redact(planned.Text), redact(planned.Step.Irreversible)
+	planned.Step.Discards = lists.Map(planned.Step.Discards, redact)
 	for _, list := range [][]project.Data{planned.Step.Data, planned.Step.Leaves} {
 		for i, d := range list {
 			list[i].Name, list[i].Target = redact(d.Name), redact(d.Target)

@@ -6,6 +6,7 @@ import (
 	"context"
 	"encoding/json"
 	"errors"
+	"fmt"
 	"sync"
 	"testing"
 	"testing/synctest"
@@ -15,6 +16,7 @@ import (
 	clientv3 "go.etcd.io/etcd/client/v3"
 
 	"github.com/corebox-os/corebox/pkg/app/client/catalog"
+	"github.com/corebox-os/corebox/pkg/app/client/nodeapi"
 	"github.com/corebox-os/corebox/pkg/app/store/records"
 	"github.com/corebox-os/corebox/pkg/cluster/keyspace"
 	"github.com/corebox-os/corebox/pkg/cluster/registry"
@@ -38,6 +40,9 @@ type cluster struct {
 	mu      sync.Mutex
 	tags    map[string]tag
 	lookups int
+	// discards and failure are how the node responds to an outline.
+	discards []string
+	failure  error
 }
 
 // A tag is how the registry responds.
@@ -71,7 +76,7 @@ func (c *cluster) connect(name string) *kvtest.Conn {
 // start runs a replica until the test ends.
 func (c *cluster) start(name string) *kvtest.Conn {
 	conn := c.connect(name)
-	election := runner.Election{Leader: keys.Coordinator, Controllers: []runner.Controller{Controller(Replica{Log: storetest.Quiet(), LookUp: c.lookUp})}}
+	election := runner.Election{Leader: keys.Coordinator, Controllers: []runner.Controller{Controller(Replica{Log: storetest.Quiet(), LookUp: c.lookUp, Nodes: previewer{c: c}})}}
 	var running sync.WaitGroup
 	running.Go(func() {
 		runner.Runner{Store: conn.Client, Node: name, TTL: 10 * time.Second, Log: storetest.Quiet()}.Run(c.t.Context(), election)
@@ -293,5 +298,38 @@ func TestAnOpenCopyIsWarnedOfUntilItIsConfined(t *testing.T) {
 			require.Regexp(t, "it is a copy of shop, .*'appctl deploy.*' confines it", found[0].Line())
 		}
 		require.Empty(t, findingsAt(2, egress.Confined))
+	})
+}
+
+// A previewer is the node, as far as it plans a turn.
+type previewer struct {
+	nodeapi.Transport
+	c *cluster
+}
+
+func (p previewer) Call(_ context.Context, _ registry.Node, _ nodeapi.Request, each func(json.RawMessage) error) error {
+	p.c.mu.Lock()
+	defer p.c.mu.Unlock()
+	step := &project.PlannedStep{Service: "web", Step: &project.Step{Action: project.Replace, Discards: p.c.discards}}
+	text, err := json.Marshal(project.OutlineReply{Step: step})
+	return errors.Join(p.c.failure, err, each(text))
+}
+
+func TestNoUpdateReplacesAContainerWithDataInNoMount(t *testing.T) {
+	inCluster(t, func(t *testing.T, c *cluster) {
+		respond := func(discards []string, failure error) int {
+			c.mu.Lock()
+			c.discards, c.failure = discards, failure
+			c.mu.Unlock()
+			synctest.Sleep(time.Hour + time.Minute)
+			return c.latest("shop").Number
+		}
+		c.deploy("shop", hourly("shop:1"))
+		c.start("a")
+		c.push("shop:1", tag{digest: "new"})
+		require.Equal(t, 1, respond([]string{"/app/uploads"}, nil))
+		require.Contains(t, fmt.Sprint(c.read().Warnings), "service web has data in no mount")
+		require.Equal(t, 1, respond(nil, errors.New("no connection")), "the node may have such data")
+		require.Equal(t, 2, respond(nil, nil))
 	})
 }

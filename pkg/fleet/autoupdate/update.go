@@ -52,6 +52,13 @@ func (c tags) take(ctx context.Context, u update) error {
 	if err != nil {
 		return err
 	}
+	found, err := r.Reader.WithSteps(ctx, *change)
+	if err != nil {
+		return err
+	}
+	if why := found.WhyDataIsAtStake(); why != "" {
+		return obstacle(why)
+	}
 	if why := p.WhyNotUnattended(); u.isOnData && why != "" {
 		return obstacle(project.Redact(why, project.HiddenOf("", change.Project.Services...)))
 	}
@@ -80,7 +87,7 @@ func (c tags) runner(group string) run.Runner {
 	return r
 }
 
-// plan asks the nodes only about an update on data, because only they know who else can write to that.
+// plan has the nodes' steps only for an update on data, because only they know who else can write to that.
 func (c tags) plan(ctx context.Context, r run.Runner, u update) (*facts.Change, plan.Plan, error) {
 	withImage := func(s project.Service) (project.Service, error) { return s.WithImage(u.image), nil }
 	d, err := c.Edit(ctx, u.group, plan.AutoUpdate, autoUpdateNote+strings.Join(u.services, ", "), u.services, withImage)

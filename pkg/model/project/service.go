@@ -55,6 +55,8 @@ type Settings struct {
 	Password []byte  `json:"password,omitempty"`
 	// Owners has the owners of the service's Files, by path. A file need not have one.
 	Owners map[string]Owner `json:"owners,omitempty"`
+	// Disposable has the paths in its containers whose files may be lost, although they look like data.
+	Disposable []string `json:"disposable,omitempty"`
 	// BeforeStop is set while the service is stopped.
 	BeforeStop *BeforeStop `json:"stopped,omitempty"`
 	// OutlineSummary is set only by Outlined. It is the Summary of the whole service.
@@ -68,6 +70,7 @@ var settingsTable = []codec.Setting{
 	{Key: "egress", Name: "x-corebox-egress"},
 	{Key: "https", Name: "x-corebox.https", Restarts: codec.Dependents},
 	{Key: "owners", Name: "x-corebox-owners"},
+	{Key: "disposable", Name: "x-corebox.disposable", IsInOutline: true},
 	{Key: "stopped", Name: "x-corebox-stopped", Restarts: codec.Dependents},
 	{Key: "summary", Name: "x-corebox-summary"},
 }

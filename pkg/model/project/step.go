@@ -23,6 +23,8 @@ type Step struct {
 	// Leaves has the written places that the service has now, and would no longer have. It lacks the places that a move or
 	// a restore replaces, and the places of a removed service that another service goes on writing to.
 	Leaves []Data `json:"leaves,omitempty"`
+	// Discards has the paths at which the containers that go have a database or uploads in no mount, and which no volume gets.
+	Discards []string `json:"discards,omitempty"`
 	// OtherWriters says why a Transaction could not keep all others from its data. It completes the sentence "service NAME ...".
 	OtherWriters string `json:"otherWriters,omitempty"`
 	// OutsideDatabases are the databases and queues outside the application that the service's present containers have used.

@@ -27,6 +27,9 @@ func (r Resource) BoundPath() string {
 	return path.Clean(r.Options["device"])
 }
 
+// IsMountedOnUse reports whether the node has a volume's files only while a container runs, as with NFS.
+func (r Resource) IsMountedOnUse() bool { return r.Options["device"] != "" && r.BoundPath() == "" }
+
 // IsInMemory reports whether a volume is a tmpfs.
 func (r Resource) IsInMemory() bool { return r.Options["type"] == "tmpfs" }
 

@@ -83,6 +83,7 @@ var admitted = map[string]string{
 	"inspect POST /v1/sessions/{group}/{service}/run":        shells,
 	"inspect POST /v1/sessions/{group}/{service}/cp":         shells,
 	"inspect POST /v1/sessions/{group}/{service}/cp-stopped": shells,
+	"inspect POST /v1/sessions/{group}/{service}/salvage":    shells,
 	"inspect POST /v1/sessions/{group}/{service}/forward":    shells,
 
 	"enroll POST /v1/enroll":    anyCertificate,

@@ -60,6 +60,7 @@ services:
       {{if and .HasDatabase (not (.Has "following"))}}update_config: {order: stop-first}{{end}}
     x-corebox: {
       {{if and (.Has "proxied") (not (.Has "inner"))}}https: "app.{{.Name}}.test:7000",{{end}}
+      {{if .Has "unmounted"}}disposable: [/app/data],{{end}}
       {{if .Has "following"}}auto-update: "* * * * *"{{end}}
       }
   web:

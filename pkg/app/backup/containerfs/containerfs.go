@@ -67,6 +67,20 @@ func Of(c container.InspectResponse, places []spec.MountedPlace) FS {
 	return f
 }
 
+// OfDir returns a trusted directory of the node, whose content a container has made, as a tree without mounts.
+func OfDir(dir string) FS { return FS{own: dir} }
+
+// Stat describes what the container has written at a path without links, or returns nil.
+func (f FS) Stat(name string) fs.FileInfo {
+	file, err := f.written(name).find()
+	if err != nil {
+		return nil
+	}
+	defer func() { _ = file.Close() }() // nothing was written
+	info, _ := file.Stat()              // then it is nil
+	return info
+}
+
 func tmpfsTargets(c container.InspectResponse) []string {
 	if c.HostConfig == nil {
 		return nil

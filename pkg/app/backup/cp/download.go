@@ -47,6 +47,8 @@ func Serve(ctx context.Context, n operation.Node, request backend.Copy, in io.Re
 	c := &copying{op: &operation.Operation{Node: n, Local: l, Notef: notef}, request: request}
 	c.request.Path = "/" + strings.TrimLeft(c.request.Path, "/")
 	switch {
+	case c.request.Salvage:
+		err = c.salvage(ctx, request.Path)
 	case c.request.Name != "":
 		err = c.upload(ctx, in)
 	case c.request.Snapshot != "":

@@ -84,7 +84,7 @@ func (o *Operation) BringBack(ctx context.Context, healthy state.Containers, bef
 			return nil
 		}
 		if err != nil {
-			return fmt.Errorf("the snapshot is saved, but after the pause %w", err)
+			return err
 		}
 	}
 	return nil

@@ -301,6 +301,9 @@ func finishCopies(ctx context.Context, o *operation.Operation, all []*backup) {
 		return err
 	}))
 	harm := o.BringBack(ctx, running, all[0].capture.assignment)
+	if harm != nil {
+		harm = fmt.Errorf("the snapshot is saved, but after the pause %w", harm)
+	}
 	for _, b := range all {
 		b.capture.point, b.capture.harm = all[0].capture.point, cmp.Or(harm, b.capture.harm)
 	}

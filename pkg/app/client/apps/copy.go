@@ -104,3 +104,9 @@ func (c Copy) print(archive io.Reader, root string) error {
 		return err
 	})
 }
+
+// Salvage has the node put the files of a leftover into the service's mounts. With Remote, one mount gets the files at that path.
+func (c Copy) Salvage(ctx context.Context, leftover, mount string, isDryRun bool) error {
+	request := console.Copy{Salvage: true, Leftover: leftover, Path: c.Remote, Mount: mount, DryRun: isDryRun}
+	return c.run(ctx, request, strings.NewReader(""), io.Discard)
+}

@@ -186,7 +186,7 @@ func (o *operator) checkRisks(r result) {
 		},
 		{"the backups have ended", before.HasSchedule && !after.HasSchedule, r.foresaw("db", plan.BackupsEnd, plan.BackupsSuspended)},
 		{
-			"the backups go elsewhere", before.HasSchedule && after.HasSchedule && after.SavedTo != before.SavedTo,
+			"the backups go elsewhere", before.HasSchedule && after.HasSchedule && after.SavedTo != before.SavedTo && after.Name == before.Name,
 			r.foresaw("db", plan.BackupsElsewhere, plan.BackupsEnd),
 		},
 	} {

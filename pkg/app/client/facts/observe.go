@@ -240,6 +240,24 @@ func (r *Reader) askNodes(ctx context.Context, c *Change) error {
 	return r.Catalog.CheckUnasked(ctx, d, unasked)
 }
 
+// WithSteps returns the facts of a change with the steps of its nodes, which it asks unless Observe has. It fails
+// unless each node of the wanted state that is up has responded.
+func (r *Reader) WithSteps(ctx context.Context, c Change) (plan.Facts, error) {
+	if len(c.Planned) == 0 {
+		if err := r.askNodes(ctx, &c); err != nil {
+			return c.Facts, err
+		}
+	}
+	for _, s := range c.Wanted.Services {
+		for _, node := range s.Nodes {
+			if _, isUp := r.Catalog.Live[node]; isUp && !slices.Contains(c.Planned, node) {
+				return c.Facts, fmt.Errorf("cannot ask %s what its containers have in no mount", node)
+			}
+		}
+	}
+	return c.Facts, nil
+}
+
 // findUnrestored looks for backups of the services that would start with no data, as in a new cluster after the loss of the old.
 func (r *Reader) findUnrestored(ctx context.Context, c *Change) {
 	c.Unrestored = map[string]string{}

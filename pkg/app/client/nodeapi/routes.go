@@ -87,6 +87,7 @@ var (
 	Run         = Route[Service, None]{Pattern: "POST /v1/sessions/{group}/{service}/run", Role: DeployerWithExec, Event: "run", Protocol: console.Protocol}
 	Copy        = Route[Service, None]{Pattern: "POST /v1/sessions/{group}/{service}/cp", Role: DeployerWithExec, Event: "cp", Protocol: console.Protocol}
 	CopyStopped = Route[Service, None]{Pattern: "POST /v1/sessions/{group}/{service}/cp-stopped", Role: DeployerWithExec, Event: "cp", Protocol: console.Protocol}
+	Salvage     = Route[Service, None]{Pattern: "POST /v1/sessions/{group}/{service}/salvage", Role: DeployerWithExec, Event: "salvage", Protocol: console.Protocol}
 	Forward     = Route[Service, None]{Pattern: "POST /v1/sessions/{group}/{service}/forward", Role: DeployerWithExec, Event: "forward", Protocol: console.Protocol}
 	Relay       = Route[None, None]{Pattern: relay.Path, Role: User, Protocol: relay.Protocol}
 )

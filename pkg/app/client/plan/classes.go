@@ -83,6 +83,7 @@ func (k Kind) row() classRow {
 		FilesLost:          risk("deletes files that never came from Git: {list}"),
 		SourceMissing:      risk("mounts an empty directory instead of {list}"),
 		NodeRisk:           risk("can cost {application} data or files on {list}"),
+		DataDiscarded:      risk("replaces a container that has {list} in no mount"),
 		Irreversible:       risk("cannot be undone"),
 		MayMigrate:         note,
 		NoWayBack:          note,

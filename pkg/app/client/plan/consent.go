@@ -57,8 +57,10 @@ func habitOf(i Intent) habit {
 // DataMissing to the verbs that only find the data missing.
 func habitOfVerb(verb Verb) habit {
 	switch verb {
-	case Deploy, Apply, Rollback, Rename, Relabel:
+	case Deploy, Apply, Rename, Relabel:
 		return habit{asksAlways: true, isThorough: true}
+	case Rollback: // which is a repair, and keeps that data as a leftover
+		return habit{grants: []Kind{DataDiscarded}, asksAlways: true, isThorough: true}
 	case RemoveNode:
 		return habit{grants: []Kind{DataStranded, ServiceStopped, ServiceTaken, DomainGoes, SiteInterrupted, BackupsEnd, DataMissing}, asks: true}
 	case Restore, Undo: // a copy is confined, and the data of a lost node stays there

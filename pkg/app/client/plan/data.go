@@ -98,7 +98,8 @@ func risksOfData(f Facts, wanted Service, override project.Consent) (all []Risk)
 	}
 	if arrives && arrival.Origin != "" && mayHaveData {
 		places := strings.Join(replacedPlaces(f, wanted), ", ")
-		all = append(all, Risk{Kind: DataReplaced, Service: wanted.Name, Object: places, Detail: arrival.Origin, IsCopy: arrival.CopyOf != ""})
+		isLost := existed && len(written) == 0 && len(without(last.Nodes, f.Lost)) == 0
+		all = append(all, Risk{Kind: DataReplaced, Service: wanted.Name, Object: places, Detail: arrival.Origin, IsCopy: arrival.CopyOf != "", IsNodeLost: isLost})
 	}
 	if arrival.CopyOf != "" && f.Wanted.reachesOut() {
 		all = append(all, Risk{Kind: DataCopied, Object: arrival.CopyOf})
@@ -206,7 +207,8 @@ func risksOfBackups(f Facts, now Service) (all []Risk) {
 	next := successor.Tasks().Backup
 	staysThere := next.Repository == backup.Repository
 	add(BackupsSuspended, successor.IsStopped() && !now.IsStopped() && !next.OutlastsStop)
-	add(BackupsElsewhere, !staysThere)
+	keepsEarlier := f.Now.Name != f.Wanted.Name && backup.IsInherited && next.IsInherited // as a renamed application does
+	add(BackupsElsewhere, !staysThere && !keepsEarlier)
 	add(BackupsRekeyed, staysThere && next.Environment[project.PasswordVariable] != backup.Environment[project.PasswordVariable])
 	add(BackupsExpire, staysThere && keepsFewer(backup.Keep, next.Keep))
 	return all

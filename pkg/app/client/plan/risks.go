@@ -25,6 +25,10 @@ type Risk struct {
 	IsOfAll bool
 	// IsCopy says that DataReplaced brings the data of another application.
 	IsCopy bool
+	// IsNodeLost says that the data which DataReplaced gives up is on a node that is down or gone.
+	IsNodeLost bool
+	// IsRename says that the container of DataDiscarded belongs to the former name of the application.
+	IsRename bool
 	// Guard says what a port leads to. Detail then has the entry of a Compose file that makes it public.
 	Guard project.Guard
 }
@@ -80,6 +84,7 @@ const (
 	FilesLost       // Object names files that no commit has had
 	SourceMissing   // of the relative mount in Object
 	NodeRisk        // that the planner of the node in Object has found; Detail continues the name of the Service
+	DataDiscarded   // with a container, which has the paths in Object in no mount; Detail is its node
 	Irreversible    // a step that no revert undoes; Detail says why
 	MayMigrate      // another image starts that can reach the data of the services in Object; Detail may suggest a transaction
 	NoWayBack       // a failed upgrade leaves the data as the new version has made it; Detail says why
@@ -118,7 +123,7 @@ func has(risks []Risk, kinds ...Kind) bool {
 // risks compares the two states. It knows the operator's overrides, and not the verb.
 func risks(f Facts, i Intent) []Risk {
 	all := slices.Concat(risksOfApplication(f), risksOfMovingIn(f), risksOfDomains(f), risksOfClearTraffic(f), risksOfNetworks(f))
-	all = slices.Concat(all, risksOfOldProxies(f), risksOfServers(f, i), risksOfExposures(f), risksOfReplication(f), risksOfFiles(f))
+	all = slices.Concat(all, risksOfOldProxies(f), risksOfServers(f, i), risksOfExposures(f), risksOfReplication(f), risksOfFiles(f), risksOfDiscards(f))
 	for _, now := range f.Now.Services {
 		all = append(all, risksOfLeaving(f, now)...)
 		all = append(all, risksOfBackups(f, now)...)

@@ -25,10 +25,16 @@ func (r Risk) Text(words advice.Words, application string) string {
 		return fmt.Sprintf(format, application, r.Object)
 	case DataReplaced:
 		r.Object = cmp.Or(r.Object, "its files") // a node that is gone cannot name them
-		if r.IsCopy {
-			return fmt.Sprintf("%s loses all that it has in %s, and gets %s; its node keeps the replaced data", service, r.Object, r.Detail)
+		kept := "; its node keeps the replaced data"
+		if r.IsNodeLost {
+			kept = ""
 		}
-		return fmt.Sprintf("%s loses what it has written to %s since %s; its node keeps the replaced data", service, r.Object, r.Detail)
+		if r.IsCopy {
+			return fmt.Sprintf("%s loses all that it has in %s, and gets %s%s", service, r.Object, r.Detail, kept)
+		}
+		return fmt.Sprintf("%s loses what it has written to %s since %s%s", service, r.Object, r.Detail, kept)
+	case DataDiscarded:
+		return r.textOfDiscard(words, application)
 	case DataConverted:
 		const format = "%s is down until the database of %s has been loaded; %s goes back to the old version, without what is written after the upgrade"
 		return fmt.Sprintf(format, application, service, words.Quote("restore", application, "--undo"))

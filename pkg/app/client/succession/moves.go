@@ -103,7 +103,7 @@ func (f Facts) dataInContainers(g Group) (givenUp, stays []string) {
 			givenUp = append(givenUp, service)
 			continue
 		}
-		const format = "%s has %s (%s), in no mount; to keep that, copy it out with 'appctl cp', mount a volume there and copy it back; or give it up with --empty-volumes %[1]s/%[4]s"
+		const format = "%s has %s (%s), in no mount; to keep that, first mount an empty volume there, which 'appctl deploy' fills with those files; or give it up with --empty-volumes %[1]s/%[4]s"
 		stays = append(stays, fmt.Sprintf(format, g.Name, d.Name, size.Human(d.Bytes), service))
 	}
 	return slices.Compact(slices.Sorted(slices.Values(givenUp))), stays

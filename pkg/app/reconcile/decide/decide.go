@@ -66,6 +66,7 @@ func Make(f *state.Facts, isLast bool) (Plan, error) {
 		return p.plan(), nil
 	}
 	p.noteTrial()
+	p.noteSuccessions()
 	p.sharing.noteClaims()
 	p.disks.noteDisks()
 	p.files.noteCeded()
@@ -198,6 +199,7 @@ func (p *planner) noteTrial() {
 	if last.Document == p.request.Document && !last.Reverted && isNextTurn {
 		next.Healthy, next.MayMigrate, next.Traces = last.Healthy, slices.Clip(last.MayMigrate), last.Traces
 		next.Donors, next.NewWriters = last.Donors, slices.Clip(last.NewWriters)
+		next.Successions = last.Successions
 		next.Crashes, next.Doubts = last.Crashes, last.Doubts
 		next.Answered, next.Served, next.HasVisited = last.Answered, last.Served, last.HasVisited
 		next.MayChangeData = next.MayChangeData || last.MayChangeData

@@ -42,3 +42,11 @@ func (e *Engine) nextTargets(service string) (targets []string) {
 	}
 	return targets
 }
+
+func (e *Engine) FillMounts(ctx context.Context, c *state.Container, from state.Succession) (filled []string, err error) {
+	return inventory.Fill(ctx, e.Local, c, from)
+}
+
+func (e *Engine) NewDatabase(ctx context.Context, c *state.Container, from state.Succession) (string, error) {
+	return inventory.NewDatabase(ctx, e.Engine, e.Local, c, from)
+}

@@ -255,30 +255,6 @@ func (r *run) discard(ctx context.Context, c *state.Container, isReverted bool) 
 	return r.Host.Remove(ctx, c)
 }
 
-// keepFiles leaves out the new containers of a transaction, to which no client has written.
-func (r *run) keepFiles(ctx context.Context, c *state.Container) error {
-	t := r.record.Transaction
-	if t.Before != nil && !t.IsOld(c) {
-		return nil
-	}
-	dir, err := r.Host.KeepFiles(ctx, c, t.IsOpen())
-	if dir == "" {
-		return err
-	}
-	note := fmt.Sprintf("service %s no longer has the data that its old container had in no mount; that data is in %s, which 'appctl leftovers' lists", c.Service, dir)
-	if slices.Contains(r.record.Unreported, note) {
-		return nil
-	}
-	r.record.Unreported = append(slices.Clip(r.record.Unreported), note)
-	if r.isTrial() { // a revert does not bring it back either
-		r.record.Trial.Traces = append(slices.Clip(r.record.Trial.Traces), note)
-	}
-	if r.facts == nil || r.facts.Unreadable != nil {
-		return nil
-	}
-	return r.save()
-}
-
 func (r *run) keepLog(ctx context.Context, c *state.Container, isReverted bool) {
 	if err := r.Host.KeepLog(ctx, c, isReverted); err != nil { // a full disk is no reason to fail
 		r.Host.Warnf("cannot keep the log of service %s: %v", c.Service, err)

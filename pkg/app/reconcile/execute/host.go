@@ -45,6 +45,8 @@ type Observer interface {
 	FirstExit(ctx context.Context, c *state.Container, since time.Time) state.Crash
 	Sockets(ctx context.Context, c *state.Container) (state.Sockets, error)
 	Activity(ctx context.Context, c *state.Container) (state.Activity, error)
+	// NewDatabase returns the path of a database that a container has in no mount, and that its predecessor did not have, or "".
+	NewDatabase(ctx context.Context, c *state.Container, from state.Succession) (string, error)
 	// Stamp changes with the content of some paths.
 	Stamp(paths []string) string
 	// WroteBetween reports whether a file below some paths has last been written between two times.
@@ -79,6 +81,8 @@ type Runtime interface {
 	// KeepFiles makes a leftover of the data that a stopped container has in no mount, and returns its directory, or "".
 	// With isThorough, any large directory counts as data.
 	KeepFiles(ctx context.Context, c *state.Container, isThorough bool) (dir string, err error)
+	// FillMounts copies from the leftover of a container's predecessor into its new mounts, and returns the targets that have got files.
+	FillMounts(ctx context.Context, c *state.Container, from state.Succession) (filled []string, err error)
 	// Retire hides a stopped container from all but the following methods. Unretire also deletes the leftover of KeepFiles.
 	Retire(ctx context.Context, c *state.Container) error
 	// Retired returns the project's retired containers, with only their IDs, services and numbers.

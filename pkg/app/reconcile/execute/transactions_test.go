@@ -38,6 +38,9 @@ type gate struct {
 	unmounted   map[string]string // by service, where its data in no mount is kept
 	retired     []*box
 
+	strayDatabases map[string]string // by service, a new one in its container
+	fills          int               // how often a container has got the files of its predecessor
+
 	rewritesAfter time.Duration   // the run after a crash writes to the same files
 	isLogging     bool            // some file of the data changes all the time
 	isFollower    func(*box) bool // whether a replica leaves its port to the leader

@@ -223,9 +223,16 @@ func (u update) start(ctx context.Context, containers state.Containers) error {
 		return nil
 	}
 	name := u.Service.Name
+	hasFilled, err := u.fillMounts(ctx, containers)
+	if err != nil {
+		return err
+	}
 	before := u.record.Clone()
 	if err := u.noteStart(ctx, containers); err != nil {
 		return err
+	}
+	if hasFilled { // a revert keeps those mounts, even if no container ever runs on them
+		before.Data[name] = u.record.Data[name]
 	}
 	if u.Service.Lock != nil { // its unit starts it, maybe never
 		u.record.Data[name] = before.Data[name]

@@ -40,6 +40,9 @@ func (e Executor) Check(ctx context.Context, request spec.Request) (v project.Ve
 	bystanders := health.Bystanders(status, request, record.Trial)
 	f := health.Changed(status, request, record.Trial)
 	if f.Problem == "" {
+		f = r.judgeDatabases(ctx, status)
+	}
+	if f.Problem == "" {
 		if err := r.noteReady(status.Now); err != nil {
 			return v, err
 		}

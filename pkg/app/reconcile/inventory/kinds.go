@@ -103,7 +103,7 @@ func (s *survey) containerData(ctx context.Context, boxd client.APIClient, l pro
 		}
 		mounts := lists.Map(found.Container.Mounts, func(m container.MountPoint) spec.MountedPlace { return spec.MountedPlace{Target: m.Destination} })
 		service := c.Labels[condition.ServiceLabel]
-		paths, isPartial := findUnmounted(ctx, containerfs.Of(found.Container, mounts), mounts)
+		paths, isPartial := findUnmounted(ctx, containerfs.Of(found.Container, mounts), mounts, disposableOf(l, service)...)
 		for _, u := range paths {
 			name := observe.Redact(l, describeUnmounted(u.path)) + " in the container of " + service
 			at := slices.IndexFunc(all, func(other project.Stored) bool { return other.Name == name })

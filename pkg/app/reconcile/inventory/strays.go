@@ -52,7 +52,7 @@ func (s Strays) Keep(ctx context.Context, l projectdir.Local, inspected containe
 	}
 	hasFiles := false
 	files.Walk(ctx, isAtTarget, func(name string, _ fs.FileInfo) { hasFiles = hasFiles || isAtTarget(name) })
-	found, isPartial := findUnmounted(ctx, files, s.container.Mounts)
+	found, isPartial := findUnmounted(ctx, files, s.container.Mounts, disposableOf(l, s.container.Service)...)
 	counts := func(u unmounted) bool { return u.isCertain || s.isThorough || s.hasEmptyPlace }
 	hasData := slices.ContainsFunc(found, counts) || isPartial && s.hasEmptyPlace
 	if !hasFiles && !hasData {
@@ -61,7 +61,7 @@ func (s Strays) Keep(ctx context.Context, l projectdir.Local, inspected containe
 	if err := os.MkdirAll(l.Path(straysDir), 0o700); err != nil {
 		return "", err
 	}
-	dir := straysPath(l, s.container)
+	dir := straysPath(l, s.container.Service, s.container.ID)
 	err := files.Export(ctx, dir, func(name string, isDir bool) bool {
 		isInData := dataDirOf(name) != "" // where a database has its log, for example
 		return isAtTarget(name) || hasData && (!isDir || isInData || mayHaveData(name))
@@ -72,13 +72,22 @@ func (s Strays) Keep(ctx context.Context, l projectdir.Local, inspected containe
 	return dir, atomicfile.SyncAll(dir)
 }
 
-func straysPath(l projectdir.Local, c *state.Container) string {
-	return l.Path(straysDir, fmt.Sprintf("%s.%.12s", c.Service, c.ID))
+func straysPath(l projectdir.Local, service, id string) string {
+	return l.Path(straysDir, fmt.Sprintf("%s.%.12s", service, id))
+}
+
+// disposableOf returns the paths that the assigned definition of a service calls disposable.
+func disposableOf(l projectdir.Local, service string) []string {
+	request, _ := observe.Assigned(l, spec.Repair) // in doubt all files count
+	if s, isAssigned := request.Find(service); isAssigned {
+		return s.Disposable
+	}
+	return nil
 }
 
 // ForgetStrays deletes what Keep has kept of a container that comes back, and so has those files itself.
 func ForgetStrays(l projectdir.Local, c *state.Container) error {
-	return os.RemoveAll(straysPath(l, c))
+	return os.RemoveAll(straysPath(l, c.Service, c.ID))
 }
 
 // addStrays lists what Keep has kept of a project. While its service is assigned, that may have what the data in use lacks.

@@ -45,6 +45,8 @@ const (
 	// schemas are what Rails writes anew after each migration. Those of further databases have a prefix.
 	schemas       = "schema.rb structure.sql schema_cache.yml"
 	databaseTypes = ".aof .bolt .db .db3 .duckdb .fdb .mdb .rdb .sqlite .sqlite3"
+	// serverFiles mark the data directories of Postgres, MySQL and MongoDB.
+	serverFiles = "PG_VERSION ibdata1 WiredTiger"
 )
 
 func isOneOf(words, word string) bool { return slices.Contains(strings.Fields(words), word) }
@@ -56,16 +58,11 @@ type unmounted struct {
 	isCertain bool // it counts whatever its size
 }
 
-// findUnmounted returns the largest data first. It takes the container's mounts.
-func findUnmounted(ctx context.Context, files containerfs.FS, mounts []spec.MountedPlace) (found []unmounted, isPartial bool) {
-	ctx, cancel := context.WithTimeout(ctx, walkTime)
-	defer cancel()
+// findUnmounted returns the largest data first. It takes the container's mounts, and the paths that do not count.
+func findUnmounted(ctx context.Context, files containerfs.FS, mounts []spec.MountedPlace, ignored ...string) (found []unmounted, isPartial bool) {
 	targets := lists.Map(mounts, func(m spec.MountedPlace) string { return files.Resolve(m.Target) })
 	byPath := map[string]unmounted{}
-	files.Walk(ctx, mayHaveData, func(name string, info fs.FileInfo) {
-		if !mayBeData(name, info, targets) {
-			return
-		}
+	isPartial = walkData(ctx, files, targets, ignored, func(name string, info fs.FileInfo) {
 		one := unmounted{path: dataDirOf(name), isCertain: true}
 		if one.path == "" && (isBesideMount(name, targets) || isDatabase(files, name)) {
 			one.path = name
@@ -78,7 +75,25 @@ func findUnmounted(ctx context.Context, files containerfs.FS, mounts []spec.Moun
 	})
 	found = slices.DeleteFunc(slices.Collect(maps.Values(byPath)), func(u unmounted) bool { return !u.isCertain && u.bytes < minBulk })
 	slices.SortFunc(found, func(a, b unmounted) int { return cmp.Or(cmp.Compare(b.bytes, a.bytes), cmp.Compare(a.path, b.path)) })
-	return summarize(found), ctx.Err() != nil
+	return summarize(found), isPartial
+}
+
+// walkData visits the files in a container's own layer that may be data, for at most walkTime.
+func walkData(ctx context.Context, files containerfs.FS, targets, ignored []string, visit func(string, fs.FileInfo)) (isPartial bool) {
+	ctx, cancel := context.WithTimeout(ctx, walkTime)
+	defer cancel()
+	ignored = lists.Map(ignored, files.Resolve)
+	enters := func(dir string) bool { return mayHaveData(dir) && !isBelowAny(ignored, dir) }
+	files.Walk(ctx, enters, func(name string, info fs.FileInfo) {
+		if mayBeData(name, info, targets) && !isBelowAny(ignored, name) {
+			visit(name, info)
+		}
+	})
+	return ctx.Err() != nil
+}
+
+func isBelowAny(dirs []string, name string) bool {
+	return slices.ContainsFunc(dirs, func(dir string) bool { return spec.IsBelow(dir, name) })
 }
 
 // summarize joins the smallest items into one item for the root directory.
@@ -133,7 +148,7 @@ func isBesideMount(name string, targets []string) bool {
 }
 
 func isDatabase(files containerfs.FS, name string) bool {
-	if isOneOf(databaseTypes, path.Ext(name)) {
+	if isOneOf(databaseTypes, path.Ext(name)) || isOneOf(serverFiles, path.Base(name)) {
 		return true
 	}
 	file, err := files.Open(name)

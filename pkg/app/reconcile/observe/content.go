@@ -55,7 +55,7 @@ func (v observation) inspectData() {
 			v.Written[p.Location] = tree.IsWritten(p.Shipped)
 		case p.Volume != "" && !exists && !filepath.IsAbs(p.Path), found.IsInMemory():
 			v.Written[p.Location] = false
-		case found.Options["device"] != "" && found.BoundPath() == "": // it is mounted only while a container runs
+		case found.IsMountedOnUse():
 			v.Written[p.Location] = true
 			continue
 		default:

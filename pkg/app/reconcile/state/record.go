@@ -195,10 +195,22 @@ type TrialRecord struct {
 	Crashes []Crash   `json:"crashes,omitempty"`
 	Doubts  []string  `json:"doubts,omitempty"` // a sentence for each thing that it has accepted without having seen it work
 
+	// Successions has, by service, what its new containers are owed and compared with.
+	Successions map[string]Succession `json:"successions,omitempty"`
+
 	Donors  []Donor           `json:"donors,omitempty"`
 	Traces  []string          `json:"traces,omitempty"` // a sentence for each migration that it has begun
 	Output  map[string]string `json:"output,omitempty"` // the last of the services that failed, redacted
 	Unknown codec.Unknown     `json:",embed"`
+}
+
+// A Succession ties the new containers of a service to the files that its old container has in no mount.
+type Succession struct {
+	Container string `json:"container"` // the ID of the old container
+	// Fills are the targets of the new, empty mounts that have yet to get the old container's files at those paths.
+	Fills []string `json:"fills,omitempty"`
+	// IsUpgrade says that the service gets another image on its data, or gets that data at another path.
+	IsUpgrade bool `json:"isUpgrade,omitempty"`
 }
 
 // A Donor is a container of `docker compose up` that a trial replaces, and that its revert brings back.
@@ -215,7 +227,7 @@ type Donor struct {
 func (r Record) Clone() Record {
 	r.Data, r.Volumes, r.Runs = cloneMap(r.Data), cloneMap(r.Volumes), cloneMap(r.Runs)
 	r.Writers, r.KeptDefinitions, r.Adopted = cloneMap(r.Writers), cloneMap(r.KeptDefinitions), cloneMap(r.Adopted)
-	r.Restores = cloneMap(r.Restores)
+	r.Restores, r.Trial.Successions = cloneMap(r.Restores), maps.Clone(r.Trial.Successions)
 	r.Claims, r.Settled = cloneMap(r.Claims), cloneMap(r.Settled)
 	return r
 }

@@ -31,6 +31,8 @@ const dialTimeout = 30 * time.Second
 // describeAccess returns the words for the log that say what is copied or forwarded.
 func describeAccess(r console.Request) (words []string) {
 	switch c := r.Copy; {
+	case c.Salvage:
+		words = []string{"from the leftover", c.Leftover, c.Path, c.Mount}
 	case c.Name != "":
 		words = []string{"upload", c.Name, c.Path}
 	case c.Snapshot != "":

@@ -24,7 +24,7 @@ func TestAClosedApplicationHasNoSessions(t *testing.T) {
 	}
 	require.NoError(t, os.WriteFile(assignment, []byte(`{"services": [{"name": "web"}]}`), 0o600))
 	require.NoError(t, entrance.Write(shop, entrance.Draining))
-	for _, verb := range []string{"exec", "run", "cp", "cp-stopped", "forward"} {
+	for _, verb := range []string{"exec", "run", "cp", "cp-stopped", "salvage", "forward"} {
 		request, err := http.NewRequestWithContext(t.Context(), http.MethodPost, f.url+"/v1/sessions/shop/web/"+verb, nil)
 		require.NoError(t, err)
 		request.Header.Set("Upgrade", console.Protocol)

@@ -132,6 +132,7 @@ func (s Server) handle(m *mux) {
 	serve(m, nodeapi.Run, sessionVerb{s, "run", session.newName, session.run}.serve)
 	serve(m, nodeapi.Copy, sessionVerb{s, "cp", session.running, session.copy}.serve)
 	serve(m, nodeapi.CopyStopped, sessionVerb{s, "cp-stopped", session.noContainer, session.copy}.serve)
+	serve(m, nodeapi.Salvage, sessionVerb{s, "salvage", session.noContainer, session.copy}.serve)
 	serve(m, nodeapi.Forward, sessionVerb{s, "forward", session.running, session.forward}.serve)
 	serve(m, nodeapi.Relay, s.relay)
 

@@ -26,7 +26,7 @@ func (f *fixture) admitted(as *tls.Certificate, path string) bool {
 func TestWhoMayOpenASession(t *testing.T) {
 	f := newFixture(t, "")
 	const granted = layout.Deployer + "+" + layout.Exec
-	for _, verb := range []string{"exec", "run", "cp", "cp-stopped", "forward"} {
+	for _, verb := range []string{"exec", "run", "cp", "cp-stopped", "salvage", "forward"} {
 		path := "/v1/sessions/shop/web/" + verb
 		for name, c := range f.Callers(layout.Operator) {
 			require.Equal(t, c.Allowed, f.admitted(c.Certificate, path), name)
