@@ -16,11 +16,11 @@ func (d decider) skips(group string, n Node) bool {
 	return d.isHeldBack(group, n) || hasFailed && r.Phase == Rolling
 }
 
-// failures returns the failed turns of a revision on trial.
-func (d decider) failures(group string) (all []Failure) {
+// failures returns the failed turns of a revision on trial. A node that lacks a consent holds up no other, so it counts only if no other has it.
+func (d decider) failures(group string, worksNowhere bool) (all []Failure) {
 	r := d.Rollouts[group]
 	for _, n := range d.Nodes {
-		if f, hasFailed := n.failure(group, r); hasFailed && r.Phase == Rolling {
+		if f, hasFailed := n.failure(group, r); hasFailed && r.Phase == Rolling && (worksNowhere || !f.LacksConsent()) {
 			all = append(all, f)
 		}
 	}
@@ -31,7 +31,7 @@ func (d decider) failures(group string) (all []Failure) {
 func (d decider) fatalFailure(group string, status Status) (Failure, bool) {
 	current, _ := status.Count()
 	worksNowhere := current == 0 && !status.Busy() && status.Target.Digest != ""
-	return d.pace(group).blame(d.failures(group), worksNowhere, func(failed []string) bool { return d.tolerates(group, failed) })
+	return d.pace(group).blame(d.failures(group, worksNowhere), worksNowhere, func(failed []string) bool { return d.tolerates(group, failed) })
 }
 
 func nodesOf(failures []Failure) []string {

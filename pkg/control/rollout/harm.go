@@ -71,7 +71,7 @@ func (d decider) ailments(group string) []stage.Ailment {
 
 // troubled returns the nodes that have one of some ailments, or whose turns have failed.
 func (d decider) troubled(group string, ailments []stage.Ailment) []string {
-	names := nodesOf(d.failures(group))
+	names := nodesOf(d.failures(group, false))
 	for _, a := range ailments {
 		names = append(names, a.Node)
 	}

@@ -195,7 +195,8 @@ func (n Node) failure(group string, r Rollout) (Failure, bool) {
 	}
 	f, failed := n.Progress.Failures[group]
 	f.Node = n.Name
-	return f, failed && f.Revision == r.Target.Number && f.Assignment.LeadsTo(r.Goal().For(n.Labels))
+	wasAlone := n.Progress.Shared[group] != f.Revision
+	return f, failed && wasAlone && f.Revision == r.Target.Number && f.Assignment.LeadsTo(r.Goal().For(n.Labels))
 }
 
 // supervise ends a turn that takes too long, and cancels one that has lost its purpose.
@@ -265,7 +266,7 @@ func (s decider) grantStop(p *Progress, n Node, groups []string, busy map[string
 //
 // Operators cannot make Target and Stable revisions conflict across groups, but an outdated
 // document may conflict with them. So a node first replaces all its outdated documents in
-// one turn, and then changes one group at a time, with its partners. A Compose project has files of its own, and
+// one turn, and then takes its other configs, with their partners or in a shared turn. A Compose project has files of its own, and
 // shares no turn: the failure of another group would count as its own.
 func (s decider) grant(p *Progress, n Node, groups []string, busy map[string][]registry.Labels) bool {
 	var outdated, behind []string
@@ -294,9 +295,9 @@ func (s decider) grant(p *Progress, n Node, groups []string, busy map[string][]r
 	}
 	chosen := outdated
 	if len(outdated) == 0 {
-		chosen = slices.DeleteFunc(behind, full)
-		chosen = chosen[:min(1, len(chosen))]
+		chosen = s.nextInLine(n, behind, full)
 	}
+	isShared := len(outdated) == 0 && len(chosen) > 1
 	chosen = s.withPartners(chosen, n)
 	for _, name := range chosen {
 		stages[name], _ = s.stage(name, n)
@@ -313,6 +314,7 @@ func (s decider) grant(p *Progress, n Node, groups []string, busy map[string][]r
 		cameFromTarget := p.Held[name].LeadsTo(r.Target.For(n.Labels)) || s.isAheadOfStable(name, n) || p.Held[name].OnlyStops()
 		p.Turn.Restore = p.Turn.Restore && r.goesBack() && cameFromTarget && hasChange
 	}
+	p.noteSharing(isShared)
 	return true
 }
 

@@ -96,7 +96,7 @@ func (w *world) checkGrant(n *Node, turn Turn) {
 			if other.Progress != nil && other.Progress.Turn != nil && other.Progress.Turn.Moves[group].Revision != 0 {
 				busy++
 			}
-			if _, failed := other.failure(group, r); failed && r.Phase == Rolling {
+			if f, failed := other.failure(group, r); failed && r.Phase == Rolling && !f.LacksConsent() {
 				w.t.Fatalf("%s gets a turn in %s after %s has failed", n.Name, group, other.Name)
 			}
 		}

@@ -43,8 +43,17 @@ type Revision struct {
 	// Routes are the names that the proxy for HTTPS serves.
 	Routes []project.Route `json:"routes,omitempty"`
 	// Together names the other groups whose revisions of the same Time roll out as one change with this revision.
-	Together []string      `json:"together,omitempty"`
-	Unknown  codec.Unknown `json:",embed"`
+	Together []string `json:"together,omitempty"`
+	// Unchecked has the nodes that could not say what this revision does to their SSH access.
+	Unchecked Unchecked     `json:"unchecked,omitzero"`
+	Unknown   codec.Unknown `json:",embed"`
+}
+
+// Unchecked are nodes that check a revision themselves. They refuse it for a lock-out to which nobody has consented.
+type Unchecked struct {
+	Nodes []string `json:"nodes"`
+	// Agreed has the Digest of each sentence about a lock-out that has got consent for another node.
+	Agreed []string `json:"agreed,omitempty"`
 }
 
 // Allowance returns the time that a node has to become healthy with this revision.
@@ -149,6 +158,15 @@ func (r Rollout) Goal() Revision {
 	return r.Target
 }
 
+// UncheckedFor returns what the revision asks of a node that is to get an assignment, or to lose the group for the zero value.
+func (r Rollout) UncheckedFor(node string, a project.AssignmentRef) (agreed []string, mustCheck bool) {
+	revision := r.Goal()
+	if !a.IsZero() && a.Document != revision.Digest { // as for a node that joins during a soak
+		revision = r.Stable
+	}
+	return revision.Unchecked.Agreed, slices.Contains(revision.Unchecked.Nodes, node)
+}
+
 // A Failure is a turn that did not succeed.
 type Failure struct {
 	Node       string                `json:"node"`
@@ -166,6 +184,9 @@ func (f *Failure) Err() error {
 	}
 	return f.Cause.Received(f.Reason)
 }
+
+// LacksConsent reports whether the node has not tried the revision, because it is one of its Unchecked.
+func (f Failure) LacksConsent() bool { return f.Cause.Code == errcode.NeedsConsent }
 
 // A Move is the part of a turn that concerns one group.
 type Move struct {
@@ -208,6 +229,8 @@ type Progress struct {
 	Failures map[string]Failure               `json:"failures,omitempty"` // by group
 	// Beside are the turns of further projects. There are none without Turn.
 	Beside []Turn `json:"beside,omitempty"`
+	// Shared has the revisions of the last turns that independent groups have shared, by group. Their failures do not count.
+	Shared map[string]int `json:"shared,omitempty"`
 	// Kept has, by group and service, the digests of the images that a revert has left on their data.
 	Kept    map[string]map[string]string `json:"kept,omitempty"`
 	Unknown codec.Unknown                `json:",embed"`
@@ -246,7 +269,7 @@ const maxReason = 2000
 // of a cancelled turn does not count.
 func (p Progress) End(node string, held map[string]project.AssignmentRef, reason string, cause errcode.Cause) Progress {
 	cause.Code = cmp.Or(cause.Code, errcode.Other)
-	next := Progress{Held: held, Kept: p.Kept, Failures: map[string]Failure{}, Unknown: p.Unknown}
+	next := Progress{Held: held, Kept: p.Kept, Shared: maps.Clone(p.Shared), Failures: map[string]Failure{}, Unknown: p.Unknown}
 	maps.Copy(next.Failures, p.Failures)
 	if len(p.Beside) > 0 {
 		next.Turn, next.Beside = &p.Beside[0], p.Beside[1:]
@@ -254,10 +277,15 @@ func (p Progress) End(node string, held map[string]project.AssignmentRef, reason
 	if p.Turn == nil || p.Turn.Cancelled {
 		return next
 	}
+	_, isInTurn := p.Turn.Moves[cause.Group]
+	hasCulprit := isInTurn && p.Shared[cause.Group] != 0
 	for group, move := range p.Turn.Moves {
 		last := next.Failures[group]
 		delete(next.Failures, group)
-		if reason == "" {
+		if reason == "" || hasCulprit {
+			delete(next.Shared, group)
+		}
+		if reason == "" || hasCulprit && group != cause.Group {
 			continue
 		}
 		if last.Revision != move.Revision || last.Assignment != move.Assignment {

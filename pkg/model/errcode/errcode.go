@@ -25,6 +25,8 @@ const (
 	NoLookup    Code = "no-lookup" // of an image's tag
 	NoDisk      Code = "no-disk"   // to restore data to
 
+	NeedsConsent Code = "needs-consent" // a node has not tried a config, because that would take SSH access away
+
 	BadSnapshot Code = "bad-snapshot" // another snapshot may work
 	Damaged     Code = "damaged"      // the repository of backups
 	NeedsRepair Code = "needs-repair" // likewise, and its owner has been told how to ask for a repair
@@ -59,6 +61,8 @@ func Of(err error) Code { return CauseOf(err).Code }
 type Cause struct {
 	Code    Code   `json:"code,omitempty"`
 	Service string `json:"service,omitempty"`
+	// Group is set if the failure of a trial with several groups is plainly that of one.
+	Group string `json:"group,omitempty"`
 }
 
 type marked struct {
@@ -75,7 +79,7 @@ func (c Cause) Mark(err error) error {
 		return nil
 	}
 	had := CauseOf(err)
-	return marked{err, Cause{cmp.Or(c.Code, had.Code), cmp.Or(c.Service, had.Service)}}
+	return marked{err, Cause{cmp.Or(c.Code, had.Code), cmp.Or(c.Service, had.Service), cmp.Or(c.Group, had.Group)}}
 }
 
 // Received is like Code.Received.

@@ -1,6 +1,7 @@
 package plan
 
 import (
+	"fmt"
 	"slices"
 	"strings"
 
@@ -92,6 +93,25 @@ type Losses struct {
 	Sources   []string `json:"sources,omitempty"`   // see lockout.LostSources
 	// SourcesLeft can reach sshd afterwards. It is set only together with Sources.
 	SourcesLeft []string `json:"sourcesLeft,omitempty"`
+}
+
+// Lockouts returns the losses that need consent. Each continues "this".
+// To remove some of the administrators is none of them.
+func (lost Losses) Lockouts() (risks []string) {
+	if len(lost.AdminKeys) > 0 {
+		risks = append(risks, "removes or restricts every key with which an administrator logs in now: "+strings.Join(lost.AdminKeys, ", "))
+	}
+	for _, port := range lost.Ports {
+		risks = append(risks, fmt.Sprintf("takes sshd off port %d", port))
+	}
+	if len(lost.Sources) > 0 {
+		left := "no other host"
+		if len(lost.SourcesLeft) > 0 {
+			left = "only " + strings.Join(lost.SourcesLeft, ", ")
+		}
+		risks = append(risks, "closes SSH to some or all of "+strings.Join(lost.Sources, ", ")+", and leaves it open to "+left)
+	}
+	return risks
 }
 
 // LostLogins returns the logins of a node that a change removes.

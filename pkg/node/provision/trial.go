@@ -31,6 +31,9 @@ type Trial struct {
 	Restore   bool            `json:"restore,omitempty"` // the documents are known to be good: keep them even if the node is unhealthy
 	// IsTransaction says that it is a project.Transaction, whose project keeps the timeout itself.
 	IsTransaction bool `json:"isTransaction,omitempty"`
+	// IsUnchecked has the node refuse each lock-out, unless Agreed has the SHA-256 of its sentence.
+	IsUnchecked bool     `json:"unchecked,omitempty"`
+	Agreed      []string `json:"agreed,omitempty"`
 }
 
 // trialState outlives the process that began a trial, and a reboot.
@@ -97,6 +100,7 @@ func (n *Node) TryGroups(ctx context.Context, t Trial) error {
 		err = n.awaitHealth(ctx, state, projects, t.Settle)
 	}
 	projects.Close() // BEFORE a revert
+	err = n.blame(t, err)
 	if !t.Restore {
 		n.keepLastOutput(t, began, err, len(state.Projects) > 0)
 	}
@@ -147,6 +151,9 @@ func (n *Node) beginTrial(ctx context.Context, t Trial) (trialState, error) {
 		return state, err
 	}
 	if err := n.checkAccess(changes); err != nil && !t.Restore {
+		return state, err
+	}
+	if err := n.checkUnagreed(t, changes); err != nil {
 		return state, err
 	}
 	if !t.Restore {

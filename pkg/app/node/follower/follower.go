@@ -163,6 +163,9 @@ func (f *follower) take(ctx context.Context, turn rollout.Turn) (_ Reply, err er
 		}
 		trial.Documents = append(trial.Documents, d)
 	}
+	if err := f.addCheck(ctx, turn, &trial); err != nil {
+		return Reply{}, err
+	}
 	limits, err := f.limitsOf(ctx, turn)
 	if err != nil {
 		return Reply{}, err
@@ -193,6 +196,22 @@ func (f *follower) take(ctx context.Context, turn rollout.Turn) (_ Reply, err er
 	}
 	isProject := turn.Project != "" // the end of another turn may restart noded, and so needs a scope of its own
 	return f.machine(ctx, Request{Verb: Confirm, Trial: provision.Trial{ID: turn.ID, Timeout: turn.Reach()}, Resume: isProject})
+}
+
+// addCheck has a trial look for lock-outs, if nobody could ask this node about one of its revisions.
+func (f *follower) addCheck(ctx context.Context, turn rollout.Turn, trial *provision.Trial) error {
+	if turn.Restore || turn.Project != "" {
+		return nil
+	}
+	for group, move := range turn.Moves {
+		r, err := keys.Rollouts.At(group).Get(ctx, f.store)
+		if err != nil {
+			return err
+		}
+		agreed, mustCheck := r.UncheckedFor(f.node, move.Assignment)
+		trial.IsUnchecked, trial.Agreed = trial.IsUnchecked || mustCheck, append(trial.Agreed, agreed...)
+	}
+	return nil
 }
 
 // limitsOf returns the value of Request.Limits. A node that catches up after a rollout has no operator who could agree.

@@ -20,6 +20,16 @@ func (m *Cache) InEffect(name string) rollout.Revision {
 	return latest
 }
 
+// LacksConsent reports whether a node has refused the revision on its way for a risk that nobody could be asked about.
+func (m *Cache) LacksConsent(group string) bool {
+	for _, p := range m.Progress {
+		if f := p.Failures[group]; f.LacksConsent() && f.Revision == m.Rollouts[group].Target.Number {
+			return true
+		}
+	}
+	return false
+}
+
 // WasDone reports whether the rollout of a revision has succeeded.
 func (m *Cache) WasDone(group string, r rollout.Revision) bool {
 	state := m.Rollouts[group]
