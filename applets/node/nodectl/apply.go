@@ -32,7 +32,7 @@ func (g groupVerbs) applyCommand() *ucli.Command {
 		Flags: append([]ucli.Flag{
 			&ucli.BoolFlag{Name: "dry-run", Usage: "only show the changes, with their diffs; exit with 3 if there are any"},
 			&ucli.BoolFlag{Name: "prune", Usage: "also delete the groups that this directory has had, and now lacks"},
-			&ucli.BoolFlag{Name: "keep-going", Usage: "after a group has failed, still roll out the others, but delete none"},
+			&ucli.BoolFlag{Name: "keep-going", Usage: "roll out the other groups although one is invalid, lacks consent or fails"},
 			ctl.CredentialsFlag(),
 		}, slices.Concat(appverb.Flags("yes", "no-wait", "no-backup"), scopedConsentFlags())...),
 		Action: ctl.Counted(1, 1, g.withClient(g.apply)),

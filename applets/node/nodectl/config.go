@@ -92,8 +92,12 @@ func (c configVerbs) report(ctx *ucli.Context) (success string, _ *document.Repo
 		if ctx.IsSet("files-dir") {
 			return "", nil, cli.Usagef("--files-dir is for one file; each config of a directory has its local files beside it")
 		}
-		groups, report := catalog.CheckDirectory(ctx.Context, name, c.applets)
-		return name + ": ok; its groups are " + strings.Join(groups, ", "), report, nil
+		v := catalog.CheckDirectory(ctx.Context, name, c.applets)
+		success = name + ": ok; its groups are " + strings.Join(v.Groups, ", ")
+		if len(v.Unknown) > 0 {
+			success += "\nonly the cluster can check this:\n  " + strings.Join(v.Unknown, "\n  ")
+		}
+		return success, v.Report, nil
 	}
 	d, err := readDocument(ctx, 1)
 	if err != nil {

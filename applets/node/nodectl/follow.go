@@ -4,7 +4,9 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
 	"slices"
+	"strings"
 	"time"
 
 	ucli "github.com/urfave/cli/v2"
@@ -13,6 +15,7 @@ import (
 	"github.com/corebox-os/corebox/applets/internal/ctl"
 	"github.com/corebox-os/corebox/pkg/app/client/plan"
 	"github.com/corebox-os/corebox/pkg/base/cli"
+	"github.com/corebox-os/corebox/pkg/base/lists"
 	"github.com/corebox-os/corebox/pkg/cluster/events"
 	"github.com/corebox-os/corebox/pkg/cluster/mirror"
 	"github.com/corebox-os/corebox/pkg/control/following"
@@ -35,8 +38,10 @@ func (g groupVerbs) followCommand() *ucli.Command {
 			&ucli.StringFlag{Name: "ca", Usage: "for HTTPS, trust only the CAs in `FILE`; off goes back to the public ones"},
 			&ucli.StringFlag{Name: "known-hosts", Usage: "for SSH, take the server's host keys from `FILE`"},
 			&ucli.StringFlag{Name: "signers", Usage: "apply only commits that a public SSH or OpenPGP key in `FILE` has signed; off ends that"},
-			&ucli.StringFlag{Name: "approve", Usage: "consent to the commit and the risks that were shown with this `CODE`"},
-			&ucli.BoolFlag{Name: "retry", Usage: "apply the newest commit again, which also repairs drift"},
+			&ucli.StringFlag{Name: "approve", Usage: "consent to the risks of a group that were shown with this `CODE`; commas separate several"},
+			&ucli.BoolFlag{Name: "retry", Usage: "apply the newest commit again, also what has failed, and repair drift"},
+			&ucli.BoolFlag{Name: "pause", Usage: "take no commit until --resume; the settings stay"},
+			&ucli.BoolFlag{Name: "resume", Usage: "end a pause"},
 			&ucli.BoolFlag{Name: "off", Usage: "stop following; the groups stay as they are"},
 			&ucli.BoolFlag{Name: "yes", Aliases: []string{"y"}, Usage: "do not ask before following a repository; a commit's risks still need --approve"},
 			&ucli.BoolFlag{Name: "no-wait", Usage: "return when the store has the change"},
@@ -54,7 +59,7 @@ func followModes(ctx *ucli.Context) (modes []string) {
 	if ctx.IsSet("approve") {
 		modes = append(modes, "--approve")
 	}
-	for _, option := range []string{"retry", "off"} {
+	for _, option := range []string{"retry", "pause", "resume", "off"} {
 		if ctx.Bool(option) {
 			modes = append(modes, "--"+option)
 		}
@@ -99,15 +104,22 @@ func (g groupVerbs) endFollowing(ctx *ucli.Context, store *clientv3.Client, s fo
 
 func (g groupVerbs) changeFollowing(ctx *ucli.Context, store *clientv3.Client, s following.Snapshot) (err error) {
 	next, detail := s.Settings, ""
+	var approved []string
 	switch {
+	case s.Settings.IsPaused && (ctx.IsSet("approve") || ctx.Bool("retry")):
+		return errors.New("following is paused; run 'nodectl follow --resume' first")
 	case ctx.IsSet("approve"):
 		if err := s.ReadDetails(ctx.Context, store); err != nil {
 			return err
 		}
-		next, err = s.Approve(ctx.String("approve"), s.Details)
-		detail = "approve commit " + s.State.Attempt.Commit.Short()
+		next, approved, err = s.Approve(ctx.String("approve"), s.Dossiers)
+		detail = "approve " + strings.Join(approved, ", ") + " as of commit " + s.State.Attempt.Commit.Short()
 	case ctx.Bool("retry"):
 		next = next.Requesting()
+	case ctx.Bool("pause"):
+		next.IsPaused, detail = true, "pause"
+	case ctx.Bool("resume"):
+		next.IsPaused, detail = false, "resume"
 	default:
 		next, err = g.confirmedSettings(ctx, store, s.Settings)
 		detail = next.Source()
@@ -116,7 +128,7 @@ func (g groupVerbs) changeFollowing(ctx *ucli.Context, store *clientv3.Client, s
 		return err
 	}
 	next.Version = s.Settings.Version + 1
-	isAboutCommit := ctx.NArg() > 0 || next.Source() != s.Settings.Source() || ctx.IsSet("approve") || ctx.Bool("retry")
+	isAboutCommit := ctx.NArg() > 0 || next.Source() != s.Settings.Source() || ctx.Bool("retry")
 	event := events.Event{Target: "repository", Detail: detail}
 	if ctx.Bool("no-wait") {
 		return s.SetSettings(events.With(ctx.Context, event), store, next)
@@ -132,7 +144,7 @@ func (g groupVerbs) changeFollowing(ctx *ucli.Context, store *clientv3.Client, s
 	if err := g.showFollowing(ctx, store, s); err != nil {
 		return err
 	}
-	if err := followingFailure(s.Record, isAboutCommit); err != nil {
+	if err := followingFailure(s.Record, isAboutCommit, approved); err != nil {
 		return err
 	}
 	if s.IsActive() && s.State.Attempt.Outcome == gitsource.Applying { // the commit's own event has the outcome
@@ -183,8 +195,14 @@ func awaitFollowing(ctx context.Context, store *clientv3.Client, patience time.D
 }
 
 // followingFailure judges a change. Once a commit runs, a later one's fault does not count against settings such as the interval.
-func followingFailure(r gitsource.Record, isAboutCommit bool) error {
+// A consent is judged only by the groups that it was for.
+func followingFailure(r gitsource.Record, isAboutCommit bool, approved []string) error {
 	outcome := r.State.Attempt.Outcome
+	isHeldUp := func(group string) bool {
+		result, exists := r.State.Results[group]
+		return exists && result.Outcome != gitsource.Applied && result.Outcome != gitsource.Applying
+	}
+	held := lists.Filter(slices.Sorted(maps.Keys(r.State.Results)), isHeldUp)
 	switch {
 	case !r.IsActive():
 		return nil
@@ -192,10 +210,18 @@ func followingFailure(r gitsource.Record, isAboutCommit bool) error {
 		return errors.New("the change is stored, but no replica has read the repository yet; 'nodectl follow' shows how it goes on")
 	case r.State.Unreadable != "":
 		return fmt.Errorf("cannot read the repository: %s; the cluster keeps trying until 'nodectl follow --off'", r.State.Unreadable)
-	case outcome == gitsource.Applied, outcome == gitsource.Applying:
+	case outcome == gitsource.Applied, outcome == gitsource.Applying && len(held) == 0:
 		return nil
-	case isAboutCommit, r.State.Applied.ID == "":
-		return fmt.Errorf("commit %s is not applied; the cluster keeps following the repository until 'nodectl follow --off'", r.State.Attempt.Commit.Short())
+	case len(approved) > 0 && r.State.Attempt.Reason == "":
+		if group, isHeld := lists.Find(approved, isHeldUp); isHeld {
+			return fmt.Errorf("the consent is stored, but group %s is not applied", group)
+		}
+	case isAboutCommit, r.State.Applied.ID == "", len(approved) > 0:
+		what := "commit " + r.State.Attempt.Commit.Short() + " is not applied"
+		if r.State.Attempt.Reason == "" {
+			what += " to " + ctl.SomeNames(held)
+		}
+		return fmt.Errorf("%s; the cluster keeps following the repository until 'nodectl follow --off'", what)
 	}
 	return nil
 }

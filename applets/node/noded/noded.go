@@ -7,6 +7,7 @@ import (
 	"os"
 	"os/signal"
 	"runtime/debug"
+	"slices"
 	"syscall"
 
 	"github.com/sirupsen/logrus"
@@ -15,6 +16,7 @@ import (
 	"github.com/corebox-os/corebox/pkg/base/cli"
 	"github.com/corebox-os/corebox/pkg/base/idle"
 	"github.com/corebox-os/corebox/pkg/cluster/local"
+	"github.com/corebox-os/corebox/pkg/fleet/gitsync"
 	"github.com/corebox-os/corebox/pkg/noded/agent"
 )
 
@@ -30,13 +32,13 @@ func Main(c *cli.Call) error {
 	o.Flag(&closeTunnel, 0, "close-tunnel", "drop the traffic that belongs in the tunnel between the nodes, and exit; each boot does this")
 	o.Flag(&verbose, 0, "debug", "log debug messages")
 	operands, err := o.Parse()
-	root := local.FindRoot()
+	root, isTry := local.FindRoot(), slices.Equal(operands, []string{gitsync.TryOperand})
 	switch {
 	case err != nil:
 		return err
 	case check && len(operands) <= 1:
 		return agent.CheckConfig(append(operands, root.Path(local.ConfigFile))[0])
-	case len(operands) > 0:
+	case len(operands) > 0 && !isTry:
 		return cli.Usagef("unexpected operand %q; see '%s --help'", operands[len(operands)-1], c.Name)
 	case closeTunnel:
 		return agent.CloseTunnel(root)
@@ -45,6 +47,9 @@ func Main(c *cli.Call) error {
 	log.Out, log.Formatter = c.Err, &logrus.TextFormatter{DisableTimestamp: os.Getenv("JOURNAL_STREAM") != ""}
 	if verbose {
 		log.Level = logrus.DebugLevel
+	}
+	if isTry {
+		return gitsync.ServeTry(context.Background(), c.In, c.Out, inventory.Names(), logrus.NewEntry(log))
 	}
 	if os.Getenv("GOGC") == "" {
 		debug.SetGCPercent(50) // the heap is small, and every node pays for it

@@ -31,7 +31,7 @@ func (p *pinner) build(ctx context.Context) error {
 	if len(services) == 0 {
 		return nil
 	}
-	if p.request.Checkout != nil {
+	if p.request.Checkout.IsOnReplica() {
 		const format = "cannot build %s, because the cluster builds no images from a repository; publish the image, and name it with 'image' and 'pull_policy: missing'"
 		return fmt.Errorf(format, strings.Join(services, ", "))
 	}

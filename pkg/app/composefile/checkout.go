@@ -19,13 +19,13 @@ import (
 	"github.com/corebox-os/corebox/pkg/node/config/document"
 )
 
-// This file has what differs for a project in a followed repository. A replica reads that as root, and nobody sees its warnings.
+// This file has what differs for a project in a directory of configs. A replica reads that as root.
 
 var errOutside = errors.New("its path leads out of the repository")
 
 // confine must come before each use of a path of this host. The checkout has no link that leads out of it.
 func (r *reader) confine(name string) error {
-	if r.request.Checkout == nil {
+	if !r.request.Checkout.IsOnReplica() {
 		return nil
 	}
 	relative, err := filepath.Rel(r.request.Checkout.Root, name)
@@ -40,7 +40,7 @@ func isPlain(name string) bool { return filepath.Clean(name) == name }
 
 // confineSource is confine for a Compose file. Compose would download one that does not exist, if its name is a URL.
 func (r *reader) confineSource(name string) error {
-	if r.request.Checkout == nil {
+	if !r.request.Checkout.IsOnReplica() {
 		return nil
 	}
 	if err := r.confine(name); err != nil {
@@ -52,19 +52,28 @@ func (r *reader) confineSource(name string) error {
 	return nil
 }
 
-func (r *reader) projectDir() string { return cmp.Or(r.request.Dir, filepath.Dir(r.request.Files[0])) }
+func (r *reader) projectDir() string {
+	dir, _ := filepath.Abs(cmp.Or(r.request.Dir, filepath.Dir(r.request.Files[0]))) // without a working directory, no file can be read
+	return dir
+}
+
+// inProject returns the path of a file from the project's directory.
+func (r *reader) inProject(name string) string {
+	name, _ = filepath.Abs(name) // as in projectDir
+	relative, err := filepath.Rel(r.projectDir(), name)
+	if err != nil { // it is on another drive
+		return name
+	}
+	return filepath.ToSlash(relative)
+}
 
 // readFromCheckout returns a file of variables, followed by its secret. If neither exists, it is the file of the last deploy by hand.
 func (r *reader) readFromCheckout(name string) ([]byte, error) {
 	if err := r.confine(name); err != nil {
 		return nil, err
 	}
-	relative, err := filepath.Rel(r.projectDir(), name)
-	if err != nil {
-		return nil, err
-	}
 	secret, hasSecret := r.secretOf(name)
-	earlier := r.request.Checkout.ByHand.Files[relative]
+	earlier := r.request.Checkout.ByHand.Files[r.inProject(name)]
 	text, err := readLimited(name)
 	isAbsent := errors.Is(err, fs.ErrNotExist)
 	switch {
@@ -85,8 +94,7 @@ func (r *reader) readFromCheckout(name string) ([]byte, error) {
 
 // secretFor names the secret that continues a file of variables.
 func (r *reader) secretFor(name string) string {
-	relative, _ := filepath.Rel(r.projectDir(), name) // both are absolute
-	return project.VariablesSecret(r.request.Group, relative)
+	return project.VariablesSecret(r.request.Group, r.inProject(name))
 }
 
 func (r *reader) projectSecret() string { return r.secretFor(r.projectEnvFile()) }
@@ -115,7 +123,9 @@ func (r *reader) parseFromCheckout(text []byte, file types.EnvFile, into types.M
 	if err := r.parseVariables(inGit, file, into, inFile.resolve); err != nil {
 		return err
 	}
-	if inFile.unset != "" {
+	if inFile.unset != "" && r.isBlind() {
+		r.noteUnknownVariable(inFile.unset, r.secretFor(file.Path))
+	} else if inFile.unset != "" {
 		return &project.PositionError{File: file.Path, Err: notSet(inFile.unset, r.secretFor(file.Path))}
 	}
 	inSecret := references{reader: r, text: secret, then: lookup} // it may refer to the variables in Git too
@@ -165,7 +175,7 @@ type absentVariables struct{ secret string }
 func (a absentVariables) Is(target error) bool { return target == fs.ErrNotExist }
 
 func (a absentVariables) Error() string {
-	return fmt.Sprintf("the repository lacks it; store it with 'nodectl secret set %s --no-nodes -f FILE'", a.secret)
+	return fmt.Sprintf("the directory lacks it; store it with 'nodectl secret set %s --no-nodes -f FILE'", a.secret)
 }
 
 // projectEnvFile returns the file from which the project takes its variables.
@@ -180,6 +190,10 @@ func (r *reader) checkSet(text, variable string, isSet bool) error {
 	}
 	name := regexp.QuoteMeta(variable)
 	if !regexp.MustCompile(`\$` + name + `\b|\$\{` + name + `\}`).MatchString(text) {
+		return nil
+	}
+	if r.isBlind() {
+		r.noteUnknownVariable(variable, r.projectSecret())
 		return nil
 	}
 	return r.sources.atFirst(func(e entry) bool { return e.value.Value == text }, notSet(variable, r.projectSecret()))

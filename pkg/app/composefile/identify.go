@@ -144,7 +144,7 @@ func (r *reader) identify(ctx context.Context) (id project.Identity, err error) 
 	if err != nil {
 		return id, err
 	}
-	found, _, err = r.findVariables(ctx) // only now is it known where the variables are
+	found, own, err := r.findVariables(ctx) // only now is it known where the variables are
 	if err != nil {
 		return id, err
 	}
@@ -152,7 +152,12 @@ func (r *reader) identify(ctx context.Context) (id project.Identity, err error) 
 	if err != nil {
 		return id, err
 	}
+	if r.request.Checkout == nil { // in a directory of configs, the shell would give all projects one name
+		own = found.Environment
+	}
+	name = cmp.Or(own["COMPOSE_PROJECT_NAME"], name)
 	dir, err := found.GetWorkingDir()
-	name = cmp.Or(found.Environment["COMPOSE_PROJECT_NAME"], name, filepath.Base(dir))
-	return project.Identity{Name: loader.NormalizeProjectName(name), Context: h.Settings.Context, Files: r.request.Files}, err
+	id = project.Identity{Context: h.Settings.Context, Files: r.request.Files, IsNamed: name != ""}
+	id.Name = loader.NormalizeProjectName(cmp.Or(name, filepath.Base(dir)))
+	return id, err
 }

@@ -60,7 +60,7 @@ func (r *reader) inputs() project.Inputs {
 	if settings.EnvFile != "" {
 		inputs.EnvFile = filepath.ToSlash(filepath.Clean(settings.EnvFile))
 	}
-	if r.request.Checkout != nil {
+	if r.request.Checkout.IsOnReplica() {
 		inputs.ByHand = &r.request.Checkout.ByHand
 	}
 	r.notePassedVariables()

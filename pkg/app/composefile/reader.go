@@ -48,6 +48,8 @@ type reader struct {
 	dollars  dollars
 	trail    trail
 	byHand   byHand
+	standIn  string       // see blind.go
+	unknown  []string     // see project.Loaded
 	inserted atomic.Int64 // the bytes that variables have inserted
 
 	mu     sync.Mutex
@@ -67,9 +69,19 @@ func Load(ctx context.Context, docker command.Cli, request project.LoadRequest, 
 			_, _ = fmt.Fprintln(docker.Err(), "warning:", r.redact(warning))
 		}
 	}
+	again := func() error {
+		other, _ := newReader(docker, request) // it has worked before
+		other.standIn = standIns[1]
+		_, err := other.load(ctx, spool)
+		return err
+	}
+	if err != nil && r.dependsOnStandIns(err, again) {
+		return project.Loaded{Unknown: append(r.unknown, "the rest of the project cannot be checked without those values")}
+	}
 	if err != nil {
 		return r.failure(err)
 	}
+	loaded.Unknown = r.unknown
 	return loaded
 }
 
@@ -79,7 +91,7 @@ func newReader(docker command.Cli, request project.LoadRequest) (*reader, error)
 		request: request, docker: docker, compose: service, values: map[string]bool{}, passed: map[string]bool{},
 		sources: sources{seen: map[reference]tally{}, weights: map[string]weight{}, aliased: map[*yaml.Node]bool{}}, streams: map[string][]byte{},
 		dollars: dollars{unset: map[string]bool{}, cut: map[assignment]string{}}, trail: newTrail(),
-		byHand: byHand{files: map[string]bool{}, causes: map[string]string{}},
+		byHand: byHand{files: map[string]bool{}, causes: map[string]string{}}, standIn: standIns[0],
 	}, err
 }
 
@@ -191,6 +203,7 @@ func (r *reader) parse(ctx context.Context) ([]byte, error) {
 	if err != nil {
 		return nil, err
 	}
+	r.addStandIns(files, found.Environment)
 	clear(r.trail.files) // the project may use only some of the variables in its env file
 	clear(r.trail.variables)
 	dir, err := found.GetWorkingDir()
@@ -237,7 +250,7 @@ func (r *reader) loadProject(ctx context.Context, variables types.Mapping, subst
 		ProjectName: r.request.Group, ConfigPaths: r.request.Files, WorkingDir: r.request.Dir, Profiles: r.request.Profiles,
 		EnvFiles:               []string{os.DevNull}, // or it would read .env
 		OnUnsupportedAttribute: r.warnUnsupported,
-		Offline:                r.request.Checkout != nil,
+		Offline:                r.request.Checkout.IsOnReplica(),
 		ProjectOptionsFns:      []cli.ProjectOptionsFn{cli.WithEnv(variables.Values()), configure},
 	})
 	if err != nil {

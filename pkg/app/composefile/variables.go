@@ -10,6 +10,7 @@ import (
 	"io/fs"
 	"maps"
 	"os"
+	"path/filepath"
 	"slices"
 	"strings"
 	"time"
@@ -60,7 +61,7 @@ func isStream(name string) bool {
 
 // readOnce returns the same text each time, also for a pipe.
 func (r *reader) readOnce(ctx context.Context, name string) ([]byte, error) {
-	if r.request.Checkout != nil {
+	if r.request.Checkout.IsOnReplica() || r.request.Checkout != nil && !isStream(name) {
 		return r.readFromCheckout(name)
 	}
 	if !isStream(name) {
@@ -124,6 +125,10 @@ func (r *reader) readVariables(ctx context.Context, outer types.Mapping, files [
 		text, err := r.readOnce(ctx, file.Path)
 		if errors.Is(err, fs.ErrNotExist) && !bool(file.Required) {
 			r.trail.files[file.Path] = []byte{} // so that an export puts no other variables there
+			continue
+		}
+		if absent, is := errors.AsType[absentVariables](err); is && r.isBlind() {
+			r.noteUnknown("%s is not in the directory, so the cluster needs the secret %s", filepath.Base(file.Path), absent.secret)
 			continue
 		}
 		if err != nil {

@@ -64,19 +64,19 @@ func TestAProjectFollowsARepository(t *testing.T) {
 	require.NotContains(t, n.says("nodectl secret list", "(none)"), "NONE")
 
 	leaving := push(web + "    env_file: /etc/passwd\n")
-	n.await("git commit "+leaving+": it is invalid, and has changed nothing: shop/compose.yaml:", "nodectl problems")
-	leaving = push(web + db + "include: [../../../../../../../etc/passwd]\n")
-	n.await("git commit "+leaving+": it is invalid, and has changed nothing: shop/compose.yaml:6", "nodectl problems")
+	n.await("git group shop: commit "+leaving+" is invalid: shop/compose.yaml:", "nodectl problems")
+	push(web + db + "include: [../../../../../../../etc/passwd]\n")
+	n.await("is invalid: shop/compose.yaml:6", "nodectl problems")
 	n.says("nodectl follow", "leads out of the repository")
 	n.refuses("nodectl follow "+url, "the cluster keeps following")
 
 	code := func(commit string) string {
-		n.await("git commit "+commit+": it needs consent", "nodectl problems")
+		n.await("git group shop: commit "+commit+" needs consent", "nodectl problems")
 		return regexp.MustCompile(`--approve \S+`).FindString(n.says("nodectl follow", "risk shop: "))
 	}
 	stale := code(push(web))
 	approval := code(push(web + "# again\n"))
-	n.refuses("nodectl follow "+stale, "not for the commit and the risks that wait now")
+	n.refuses("nodectl follow "+stale, "not for the content and the risks that wait now")
 	n.runs("shop-db-1 shop-web-1")
 	n.says("nodectl follow " + approval)
 	n.await("one canary-secret", word)
@@ -94,7 +94,7 @@ func TestAProjectFollowsARepository(t *testing.T) {
 	n.await("commit "+signed, "nodectl follow | grep ^commit")
 	n.says(word, "three canary-secret")
 
-	said := n.says("nodectl events -o json; nodectl problems; nodectl follow -o json; kvctl get --prefix "+layout.Follow, "commit/"+signed, "approve commit")
+	said := n.says("nodectl events -o json; nodectl problems; nodectl follow -o json; kvctl get --prefix "+layout.Follow, "commit/"+signed, "approve shop")
 	require.NotContains(t, said, "canary")
 	n.says("nodectl follow --off; nodectl follow", "none")
 	n.await("left= ", "keys=$(kvctl get --prefix --keys-only "+layout.Follow+"); echo left=$keys")

@@ -12,26 +12,33 @@ import (
 // ErrFenced says that nothing was written, because the key of the context's fence has changed.
 var ErrFenced = errors.New("another replica has taken over, or the settings have changed")
 
-type fence struct {
-	key      string
-	revision int64
+// A Fence requires that a key was last written at a revision.
+type Fence struct {
+	Key      string
+	Revision int64
 }
 
 type fencesKey struct{}
 
 // Fence returns a context under which EVERY write requires that the key was last written at a revision.
 func (k Key[T]) Fence(ctx context.Context, revision int64) context.Context {
-	return context.WithValue(ctx, fencesKey{}, append(slices.Clip(fencesOf(ctx)), fence{string(k), revision}))
+	return context.WithValue(ctx, fencesKey{}, append(slices.Clip(FencesOf(ctx)), Fence{string(k), revision}))
 }
 
-func fencesOf(ctx context.Context) []fence {
-	all, _ := ctx.Value(fencesKey{}).([]fence) // most contexts have none
+// WithFences continues the fences of another process.
+func WithFences(ctx context.Context, all []Fence) context.Context {
+	return context.WithValue(ctx, fencesKey{}, slices.Concat(FencesOf(ctx), all))
+}
+
+// FencesOf returns those of a context.
+func FencesOf(ctx context.Context) []Fence {
+	all, _ := ctx.Value(fencesKey{}).([]Fence) // most contexts have none
 	return all
 }
 
 // Interceptor adds the fences of a request's context to its conditions. Each client of the cluster's store has it.
 func Interceptor(ctx context.Context, method string, request, reply any, conn *grpc.ClientConn, invoke grpc.UnaryInvoker, options ...grpc.CallOption) error {
-	fences, txn := fencesOf(ctx), AsTxn(request)
+	fences, txn := FencesOf(ctx), AsTxn(request)
 	if len(fences) == 0 || !Writes(txn.GetSuccess()) && !Writes(txn.GetFailure()) {
 		return invoke(ctx, method, request, reply, conn, options...)
 	}
@@ -40,8 +47,8 @@ func Interceptor(ctx context.Context, method string, request, reply any, conn *g
 	}
 	fenced := &pb.TxnRequest{Compare: slices.Clone(txn.Compare), Success: txn.Success, Failure: slices.Clone(txn.Failure)}
 	for _, f := range fences {
-		holds := &pb.Compare{Key: []byte(f.key), Target: pb.Compare_MOD, TargetUnion: &pb.Compare_ModRevision{ModRevision: f.revision}}
-		read := &pb.RequestOp_RequestRange{RequestRange: &pb.RangeRequest{Key: []byte(f.key), KeysOnly: true}}
+		holds := &pb.Compare{Key: []byte(f.Key), Target: pb.Compare_MOD, TargetUnion: &pb.Compare_ModRevision{ModRevision: f.Revision}}
+		read := &pb.RequestOp_RequestRange{RequestRange: &pb.RangeRequest{Key: []byte(f.Key), KeysOnly: true}}
 		fenced.Compare, fenced.Failure = append(fenced.Compare, holds), append(fenced.Failure, &pb.RequestOp{Request: read})
 	}
 	response := new(pb.TxnResponse)
@@ -49,7 +56,7 @@ func Interceptor(ctx context.Context, method string, request, reply any, conn *g
 		return err
 	}
 	if !response.Succeeded {
-		if !slices.EqualFunc(fences, response.Responses[len(txn.Failure):], fence.stands) {
+		if !slices.EqualFunc(fences, response.Responses[len(txn.Failure):], Fence.stands) {
 			return ErrFenced
 		}
 		response.Responses = response.Responses[:len(txn.Failure)]
@@ -59,11 +66,11 @@ func Interceptor(ctx context.Context, method string, request, reply any, conn *g
 }
 
 // stands takes the response to a read of the fence's key.
-func (f fence) stands(read *pb.ResponseOp) bool {
+func (f Fence) stands(read *pb.ResponseOp) bool {
 	for _, kv := range read.GetResponseRange().GetKvs() {
-		return kv.ModRevision == f.revision
+		return kv.ModRevision == f.Revision
 	}
-	return f.revision == 0
+	return f.Revision == 0
 }
 
 // Writes reports whether some operations of a transaction may write.

@@ -20,6 +20,7 @@ import (
 const (
 	Settings keyspace.Key[gitsource.Settings] = layout.FollowSettings
 	Details  keyspace.Key[gitsource.Details]  = layout.FollowDetails
+	Dossiers keyspace.Key[gitsource.Dossiers] = layout.FollowGroups
 	Leader   keyspace.Key[string]             = layout.FollowLeader
 )
 
@@ -29,7 +30,8 @@ var ErrChanged = errors.New("the settings or the state of 'nodectl follow' have 
 // A Snapshot is the keys at one revision of the store.
 type Snapshot struct {
 	gitsource.Record
-	Details  gitsource.Details // see ReadDetails
+	Details  gitsource.Details  // see ReadDetails
+	Dossiers gitsource.Dossiers // likewise
 	Revision int64
 
 	settingsAt int64 // the revision of their last write
@@ -55,6 +57,10 @@ func Read(ctx context.Context, store clientv3.KV) (s Snapshot, err error) {
 // ReadDetails adds those of the snapshot's revision. It fails for every role but operator.
 func (s *Snapshot) ReadDetails(ctx context.Context, store clientv3.KV) (err error) {
 	s.Details, err = Details.Get(ctx, store, keyspace.AtRevision(s.Revision))
+	if err != nil {
+		return err
+	}
+	s.Dossiers, err = Dossiers.Get(ctx, store, keyspace.AtRevision(s.Revision))
 	return err
 }
 
@@ -91,7 +97,7 @@ func (s Snapshot) SetSettings(ctx context.Context, store clientv3.KV, next gitso
 
 // End deletes the settings and the state. From then on, no replica stores a revision for a commit.
 func (s Snapshot) End(ctx context.Context, store clientv3.KV) error {
-	return s.commit(ctx, store, Settings.Delete(), keys.FollowState.Delete(), Details.Delete())
+	return s.commit(ctx, store, Settings.Delete(), keys.FollowState.Delete(), Details.Delete(), Dossiers.Delete())
 }
 
 // Restore stores what a lost cluster has followed, unless this one follows something already.

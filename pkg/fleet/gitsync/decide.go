@@ -5,42 +5,44 @@ package gitsync
 import (
 	"maps"
 	"slices"
+	"strings"
 	"time"
 
+	"github.com/corebox-os/corebox/pkg/app/client/catalog"
+	"github.com/corebox-os/corebox/pkg/base/lists"
 	"github.com/corebox-os/corebox/pkg/control/rollout"
+	"github.com/corebox-os/corebox/pkg/git/remote"
 	"github.com/corebox-os/corebox/pkg/model/gitsource"
 	"github.com/corebox-os/corebox/pkg/model/project"
 )
 
 // This file has the decisions, which do no I/O.
 
-// maxBackoff is the most polls between two tries of a commit that has not ended.
-const maxBackoff = 16
+const (
+	// maxBackoff is the most polls between two tries of a commit that has not ended.
+	maxBackoff = 16
+	// longTry is how long a try may only watch rollouts while other groups wait for the next one.
+	longTry = 10 * time.Minute
+)
 
 // pollsBeforeRetry doubles with each try.
 func pollsBeforeRetry(tries int) int { return min(1<<min(tries, 8), maxBackoff) }
 
-// needsNewAttempt takes the versions of all secrets.
-func needsNewAttempt(s gitsource.State, cause gitsource.Cause, secrets map[string]string) bool {
-	hasNewVariables := false
-	for name, version := range s.Attempt.Variables {
-		hasNewVariables = hasNewVariables || secrets[name] != version
+// hasNewVariables takes the versions of all secrets.
+func hasNewVariables(a gitsource.Attempt, secrets map[string]string) bool {
+	for name, version := range a.Variables {
+		if secrets[name] != version {
+			return true
+		}
 	}
-	return s.Attempt.Cause != cause || s.Attempt.Outcome.IsFinal() && hasNewVariables
+	return false
 }
 
-// newAttempt gives an approval only to the attempt that directly follows the one whose risks were shown.
-func newAttempt(last gitsource.Attempt, settings gitsource.Settings, head string, groups map[string]rollout.Group, now time.Time) gitsource.Attempt {
-	next := gitsource.Attempt{
-		Cause:  gitsource.Cause{Head: head, Request: settings.Request},
-		Commit: gitsource.Commit{ID: head}, Time: now, Outcome: gitsource.Applying, Before: map[string]int{},
-	}
-	if last.Head == head {
+func newAttempt(last gitsource.Attempt, cause gitsource.Cause, groups map[string]rollout.Group, now time.Time) gitsource.Attempt {
+	next := gitsource.Attempt{Cause: cause, Commit: gitsource.Commit{ID: cause.Head}, Time: now, Outcome: gitsource.Applying, Before: map[string]int{}}
+	next.IsAsked, next.Variables = last.Request != cause.Request, last.Variables
+	if last.Head == cause.Head {
 		next.Commit = last.Commit
-	}
-	isUnused := last.Request != settings.Request
-	if isUnused && last.Head == head && settings.Approval.Commit == head {
-		next.Agreed = settings.Approval.Risks
 	}
 	for name, g := range groups {
 		next.Before[name] = g.Latest().Number
@@ -48,44 +50,96 @@ func newAttempt(last gitsource.Attempt, settings gitsource.Settings, head string
 	return next
 }
 
-// digestsOf returns the digest of the latest revision of each group that has a file.
-func digestsOf(files map[string]string, state rollout.State) map[string]string {
-	digests := map[string]string{}
-	for group := range files {
-		digests[group] = state.Groups[group].Latest().Digest
-	}
-	return digests
-}
-
-func isOf(a gitsource.Attempt, group string, r rollout.Revision) bool {
-	return r.Number > a.Before[group] && r.Author == a.Commit.AsAuthor()
-}
-
-// hasOwnFailure reports whether a revision of an attempt has failed on a node, which its rollout may have tolerated.
-func hasOwnFailure(a gitsource.Attempt, state rollout.State) bool {
-	for name, g := range state.Groups {
-		if isOf(a, name, g.Latest()) && len(state.Status(name).With(rollout.Failed)) > 0 {
-			return true
+// onlyWatches reports whether each group that a try is busy with has got its revision, so that the try can be ended without harm.
+func onlyWatches(results map[string]gitsource.Result, groups map[string]rollout.Group) bool {
+	for name, r := range results {
+		if r.Outcome == gitsource.Applying && groups[name].Latest().Number <= r.Before {
+			return false
 		}
 	}
-	return false
+	return true
 }
 
-// whyEnded names a group whose revision from an attempt has halted, or was replaced by a person. To go on would then repeat
-// a failure, or undo a rollback. It returns "" if there is none.
-func whyEnded(a gitsource.Attempt, state rollout.State) (group, reason string) {
-	for _, name := range slices.Sorted(maps.Keys(state.Groups)) {
-		isOwn := func(r rollout.Revision) bool { return isOf(a, name, r) }
-		if !slices.ContainsFunc(state.Groups[name].Revisions, isOwn) {
-			continue
-		}
-		latest, progress := state.Groups[name].Latest(), state.Rollouts[name]
-		switch {
-		case !isOwn(latest) && latest.Author != project.AutoUpdateAuthor:
-			return name, latest.Author + " has changed group " + name + " meanwhile"
-		case isOwn(latest) && progress.Target.Is(latest) && progress.Halted() && progress.Failure != nil:
-			return name, "the rollout of group " + name + " has halted"
+// awaitsRetry reports whether some group needs another try, without an operator.
+func awaitsRetry(results map[string]gitsource.Result) bool {
+	return slices.ContainsFunc(slices.Collect(maps.Values(results)), func(r gitsource.Result) bool {
+		return r.Outcome != gitsource.Applying && !r.Outcome.IsFinal()
+	})
+}
+
+// A history is what is known of a group when an attempt has read its content.
+type history struct {
+	last    gitsource.Result  // the zero value if there is none
+	dossier gitsource.Dossier // of last; a recovery loses it
+	group   rollout.Group
+	// before is the number of the group's latest revision when the attempt began.
+	before int
+	// applied is the digest that the last applied content gave the group.
+	applied string
+}
+
+// personSince returns the author of the last revision after a number that a person has stored, or "".
+func (h history) personSince(number int) (author string) {
+	for _, r := range h.group.Revisions {
+		if r.Number > number && r.Author != project.AutoUpdateAuthor && !gitsource.IsCommitAuthor(r.Author) {
+			author = r.Author
 		}
 	}
-	return "", ""
+	return author
+}
+
+func (h history) hasStored() bool {
+	return slices.ContainsFunc(h.group.Revisions, func(r rollout.Revision) bool {
+		return r.Number > h.last.Before && gitsource.IsCommitAuthor(r.Author)
+	})
+}
+
+// treatment says what an attempt may do to a group. A new commit and --retry replace what a person has changed before them.
+// Nothing replaces what a person has changed since. Only --retry runs content again that has failed.
+func (h history) treatment(a gitsource.Attempt, content string) catalog.Treatment {
+	isFirstLook := h.last.Seen != a.Cause
+	isAsked := a.IsAsked && isFirstLook
+	isSame, isUnknown := h.dossier.Content == content, h.dossier.Content == ""
+	isRecovered := isUnknown && h.last.Outcome != ""
+	hasFailed := h.last.Outcome == gitsource.Failed && !isAsked
+	isChangedByHand := h.personSince(h.before) != "" && h.group.Latest().Digest != h.applied && !isRecovered
+	switch {
+	case isSame && h.last.Outcome == gitsource.Applied && (!isFirstLook || isChangedByHand):
+		return catalog.Leave
+	case isSame && hasFailed && isFirstLook && h.personSince(h.last.Before) != "": // who may have deployed that content
+		return catalog.Compare
+	case isSame && hasFailed, isRecovered && hasFailed && h.last.Seen.Head == a.Head:
+		return catalog.Leave
+	case isChangedByHand:
+		return catalog.Compare
+	case isUnknown, isSame && h.dossier.WasApplied: // whose tags stay as they are
+		if isAsked {
+			return catalog.Retry
+		}
+		return catalog.Restore
+	case !isSame, isAsked, !h.hasStored():
+		return catalog.Roll
+	case h.personSince(h.last.Before) != "": // as by a rollback during the rollout
+		return catalog.Compare
+	}
+	return catalog.Await
+}
+
+// authorsOf returns who has changed a group's files, newest first. If nobody has, its change is from a file that it shares, and all count.
+func authorsOf(file string, changes []remote.Change) string {
+	const most = 5
+	own := strings.TrimSuffix(file, "/config.bu")
+	touching := lists.Filter(changes, func(c remote.Change) bool {
+		return slices.ContainsFunc(c.Paths, func(path string) bool { return path == own || strings.HasPrefix(path, own+"/") })
+	})
+	if len(touching) == 0 {
+		touching = changes
+	}
+	var authors []string
+	for _, c := range touching {
+		if c.Commit.Author != "" {
+			authors = lists.AppendNew(authors, c.Commit.Author)
+		}
+	}
+	return strings.Join(authors[:min(len(authors), most)], ", ")
 }

@@ -3,10 +3,10 @@
 // Package gitsync makes the cluster follow a Git repository. It is a controller in noded, with an election of its own.
 // The leader polls the branch, and gives each new commit to the same code as `nodectl apply`.
 //
-// All progress is in the store, as a gitsource.State, so that another replica takes a commit up where this one has left it. Each write,
+// All progress is in the store, as a gitsource.State with a result for each group, so that another replica takes a commit up where this one has left it. Each write,
 // also of a revision, holds only while the leader and the settings are unchanged. See docs/adr/0253-following-a-repository.md.
 //
-// With the three functions of a Replica replaced, it needs no process, file or network. The tests in leader_test.go run it so.
+// With the functions of a Replica replaced, it needs no process and no network. The simulator runs it so.
 package gitsync
 
 import (
@@ -37,11 +37,14 @@ type Replica struct {
 
 	// Head, if set, replaces the request for the ID of the branch's newest commit.
 	Head func(remote.Repository, context.Context) (string, error)
-	// Apply, if set, replaces fetching a commit and applying it. It calls Try.Start before it stores a revision,
-	// and returns an error only if the store has failed.
-	Apply func(context.Context, *clientv3.Client, *Try) (Verdict, error)
+	// Fetch, if set, replaces the other requests to the server. A try then runs in this process.
+	Fetch func(context.Context, remote.Request) remote.Reply
+	// Nodes, if set, replaces the way to the nodes.
+	Nodes nodeapi.Transport
 	// Drift, if set, replaces asking the nodes. It returns the sorted nodes that differ from their configs, by group.
 	Drift func(ctx context.Context, store *clientv3.Client, groups []string) (map[string][]string, error)
+
+	apply func(context.Context, *clientv3.Client, try) (verdict, error)
 }
 
 // Election removes what a crash may have left in the replica's directory. The election is not the coordinator's, because
@@ -51,8 +54,12 @@ func Election(r Replica) runner.Election {
 	if r.Head == nil {
 		r.Head = remote.Repository.Head
 	}
-	if r.Apply == nil {
-		r.Apply = r.fetchAndApply
+	switch {
+	case r.apply != nil:
+	case r.Fetch != nil:
+		r.apply = r.carryOut
+	default:
+		r.apply = r.tryInProcess
 	}
 	if r.Drift == nil {
 		r.Drift = r.askForDrift
@@ -73,8 +80,11 @@ func isRehearsal(recovery []byte) bool {
 }
 
 func (r Replica) client(store *clientv3.Client) *apps.Client {
+	if r.Nodes == nil {
+		r.Nodes = nodeapi.HTTP{Access: r.Access}
+	}
 	return &apps.Client{
-		Store: store, Access: r.Access, Nodes: nodeapi.HTTP{Access: r.Access}, Applets: r.Applets, Words: apps.Words{OfNodectl: true},
+		Store: store, Access: r.Access, Nodes: r.Nodes, Applets: r.Applets, Words: apps.Words{OfNodectl: true},
 		Say:      func(line string) { r.Log.Info(line) },
 		Warn:     func(line string) { r.Log.Warn(line) },
 		Shown:    func(string) {},

@@ -51,10 +51,11 @@ type memory struct {
 	// tries counts those of the present attempt. The next is at the poll retryAt, or when the secrets differ from triedWith.
 	tries, retryAt int
 	triedWith      map[string]string
+	triedAt        time.Time
 
 	// The outcomes of jobs, until the store has them.
 	polled  *poll
-	ended   *ending
+	ended   *verdict
 	drifted *map[string][]string
 }
 
@@ -84,7 +85,7 @@ func (l *leader) decide(m runner.Moment) runner.Steps {
 		}
 		l.memory = memory{settingsAt: settingsAt}
 	}
-	if l.settings.URL == "" { // they are deleted, or damaged
+	if l.settings.URL == "" || l.settings.IsPaused { // without a URL, they are deleted or damaged
 		return runner.Steps{}
 	}
 	if steps := l.recordOutcomes(m.Now); len(steps.Writes) > 0 {
@@ -111,7 +112,10 @@ func (l *leader) recordOutcomes(now time.Time) runner.Steps {
 		next.Drift = *l.drifted
 	}
 	if l.ended != nil {
-		next = next.endedBy(*l.ended, now)
+		next = next.endedBy(*l.ended, l.triedWith, now)
+		if notBefore := now.Add(l.ended.RetryAfter); l.ended.RetryAfter > 0 && notBefore.After(l.nextPoll) {
+			l.nextPoll = notBefore
+		}
 	}
 	return l.save(next, func() { l.ended, l.drifted = nil, nil })
 }
@@ -120,8 +124,12 @@ func (l *leader) recordOutcomes(now time.Time) runner.Steps {
 func (l *leader) save(next progress, done func()) runner.Steps {
 	steps := runner.Steps{Stored: done}
 	if writes := l.stored.writesFor(next); len(writes) > 0 {
-		unchanged := []keyspace.Condition{l.copy.Unchanged(layout.FollowSettings)}
-		steps.Writes = []runner.Txn{{If: unchanged, Then: writes, Event: eventOf(l.stored.Attempt, next.Attempt)}}
+		unchanged := []keyspace.Condition{l.copy.Unchanged(layout.FollowSettings), l.copy.Unchanged(layout.FollowState)} // a try writes the results
+		var notes []string
+		if l.ended != nil {
+			notes = l.ended.Notes
+		}
+		steps.Writes = []runner.Txn{{If: unchanged, Then: writes, Event: eventOf(l.stored.Attempt, next.State, notes)}}
 	}
 	return steps
 }
@@ -137,17 +145,21 @@ func (l *leader) advance(m runner.Moment) runner.Steps {
 	if p.failure != "" {
 		return l.save(next, forget)
 	}
-	isNew := needsNewAttempt(next.State, gitsource.Cause{Head: p.head, Request: l.settings.Request}, p.secrets)
-	isDue := l.polls >= l.retryAt || !maps.Equal(p.secrets, l.triedWith)
-	isRetry := isDue && !next.Attempt.Outcome.IsFinal()
+	isNew := next.Attempt.Cause != gitsource.Cause{Head: p.head, Request: l.settings.Request}
+	hasOtherSecrets := !maps.Equal(p.secrets, l.triedWith)
+	hasVariables := hasOtherSecrets && hasNewVariables(next.Attempt, p.secrets)
+	isRetry := (l.polls >= l.retryAt || hasOtherSecrets) && !next.Attempt.Outcome.IsFinal()
+	isInTheWay := hasVariables || awaitsRetry(next.Results) && m.Now.Sub(l.triedAt) >= longTry
 	tries := l.tries + 1
 	switch {
-	case isNew && m.Running[tryJob]:
+	case m.Running[tryJob] && (isNew || isInTheWay && onlyWatches(next.Results, l.groups)):
 		return runner.Steps{Stop: []string{tryJob}}
 	case m.Running[tryJob]:
 		return l.save(next, forget)
 	case isNew:
 		next, tries = next.begun(l.settings, p.head, l.groups, m.Now), 1
+	case hasVariables, isRetry && l.stored.Polled != l.settings.Version: // as after a consent
+		next, tries = next.resumed(m.Now), 1
 	case !isRetry:
 		steps := l.save(next, forget)
 		if l.polls%pollsPerDriftCheck == 0 {
@@ -155,8 +167,8 @@ func (l *leader) advance(m runner.Moment) runner.Steps {
 		}
 		return steps
 	}
-	steps := l.save(next, func() { l.polled, l.tries, l.triedWith = nil, tries, p.secrets })
-	steps.Stop, steps.Jobs = []string{driftJob}, []runner.Job{l.try(next.State, p)}
+	steps := l.save(next, func() { l.polled, l.tries, l.triedWith, l.triedAt = nil, tries, p.secrets, m.Now })
+	steps.Stop, steps.Jobs = []string{driftJob}, []runner.Job{l.try(try{Repository: p.repository, Attempt: next.Attempt})}
 	return steps
 }
 
@@ -201,11 +213,10 @@ func (r Replica) readHead(ctx context.Context, store *clientv3.Client, settings 
 	return p, err
 }
 
-func (l *leader) try(s gitsource.State, p poll) runner.Job {
-	t := &Try{Repository: p.repository, Attempt: s.Attempt, Groups: slices.AppendSeq([]string{}, maps.Keys(s.Groups)), Files: map[string]string{}}
+func (l *leader) try(t try) runner.Job {
 	return l.job(tryJob, func(ctx context.Context, store *clientv3.Client) (runner.Outcome, error) {
-		e, err := l.run(ctx, store, t, p.secrets)
-		return func() { l.ended, l.retryAt = &e, l.polls+pollsBeforeRetry(l.tries) }, err
+		v, err := l.apply(ctx, store, t)
+		return func() { l.ended, l.retryAt = &v, l.polls+pollsBeforeRetry(l.tries) }, err
 	})
 }
 

@@ -6,8 +6,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"os"
-	"path/filepath"
 	"strings"
 	"sync"
 	"testing"
@@ -90,8 +88,10 @@ func (f *fleet) start(name string) *kvtest.Conn {
 	conn := f.connect(name)
 	election := Election(Replica{
 		Log: storetest.Quiet(), Head: f.readHead,
-		Apply: func(ctx context.Context, store *clientv3.Client, t *Try) (Verdict, error) {
-			return f.apply(ctx, store, t, name)
+		apply: func(ctx context.Context, store *clientv3.Client, t try) (verdict, error) {
+			v, err := f.apply(ctx, store, &t, name)
+			v.Commit = t.Attempt.Commit
+			return v, err
 		},
 		Drift: f.readDrift,
 	})
@@ -120,22 +120,25 @@ func (f *fleet) readDrift(context.Context, *clientv3.Client, []string) (map[stri
 	return f.drift, nil
 }
 
-func (f *fleet) apply(ctx context.Context, store *clientv3.Client, t *Try, replica string) (Verdict, error) {
+func (f *fleet) apply(ctx context.Context, store *clientv3.Client, t *try, replica string) (verdict, error) {
 	f.mu.Lock()
 	r := f.repository
 	f.tries = append(f.tries, replica+":"+t.Attempt.Head)
 	f.mu.Unlock()
 	if r.cannotFetch {
-		return Verdict{Outcome: gitsource.Delayed, Reason: "cannot fetch it"}, nil
+		return verdict{Outcome: gitsource.Delayed, Reason: "cannot fetch it"}, nil
 	}
-	t.Attempt.Commit.Author, t.Files["web"] = "ann@example.com", "web.bu"
-	ctx, err := t.Start(ctx, store)
+	t.Attempt.Commit.Author = "ann@example.com"
+	ctx, err := t.start(ctx, store, func(p progress) progress {
+		p.Groups = map[string]string{"web": ""}
+		return p
+	})
 	if err != nil {
-		return Verdict{}, err
+		return verdict{}, err
 	}
 	groups, err := catalog.Open(ctx, store, nil)
 	if err != nil {
-		return Verdict{}, err
+		return verdict{}, err
 	}
 	select {
 	case <-time.After(r.takes):
@@ -144,9 +147,9 @@ func (f *fleet) apply(ctx context.Context, store *clientv3.Client, t *Try, repli
 	config := fmt.Appendf(nil, `{"ignition": {"version": "3.4.0"}, "storage": {"files": [{"path": "/etc/%s"}]}}`, t.Attempt.Head)
 	_, _, err = catalog.Writer{Store: store}.Set(ctx, groups, groups.Draft("web", config), t.Attempt.Commit.AsAuthor())
 	if err != nil {
-		return Verdict{Outcome: gitsource.Delayed, Details: gitsource.Details{Error: err.Error()}}, nil
+		return verdict{Outcome: gitsource.Delayed, Details: gitsource.Details{Error: err.Error()}}, nil
 	}
-	return Verdict{Outcome: gitsource.Applied}, nil
+	return verdict{Outcome: gitsource.Applied}, nil
 }
 
 func (f *fleet) state() gitsource.State {
@@ -188,7 +191,6 @@ func TestACommitIsAppliedOnceWithItsEvents(t *testing.T) {
 		s := f.state()
 		require.Equal(t, gitsource.Applied, s.Attempt.Outcome)
 		require.Equal(t, gitsource.Commit{ID: "one", Author: "ann@example.com"}, s.Applied)
-		require.Equal(t, map[string]string{"web": f.web().Latest().Digest}, s.Groups)
 		require.Equal(t, f.settings.Version, s.Polled)
 		require.ElementsMatch(t, []string{"commit one (ann@example.com) group/web started", "commit one (ann@example.com) commit/one ok"}, f.events())
 
@@ -332,19 +334,15 @@ func TestAFailedPollAndDriftAreStoredOnce(t *testing.T) {
 	})
 }
 
-func TestTheRevisionsOfACheckoutHaveTheAuthorOfItsCommit(t *testing.T) {
+func TestAPauseTakesNoCommitAndKeepsTheSettings(t *testing.T) {
 	inFleet(t, func(t *testing.T, f *fleet) {
-		commit := gitsource.Commit{ID: strings.Repeat("1", 40), Author: "ann@example.com"}
-		attempt := gitsource.Attempt{Cause: gitsource.Cause{Head: commit.ID}, Commit: commit}
-		c := checkout{Replica: Replica{Dir: t.TempDir(), Log: storetest.Quiet()}, Try: &Try{Attempt: attempt, Groups: []string{}, Files: map[string]string{}}}
-		require.NoError(t, os.Mkdir(c.root(), 0o700))
-		require.NoError(t, os.WriteFile(filepath.Join(c.root(), "web.bu"), []byte("variant: fcos\nversion: 1.5.0\n"), 0o600))
-		ctx, cancel := context.WithTimeout(t.Context(), time.Second) // no coordinator rolls it out
-		defer cancel()
-		v, err := c.apply(ctx, f.operator)
-		require.NoError(t, err)
-		require.Equal(t, "commit 1111111 (ann@example.com)", f.web().Latest().Author, v)
-		require.Equal(t, []string{"commit 1111111 (ann@example.com) group/web started"}, f.events())
-		require.Equal(t, map[string]string{"web": "web.bu"}, f.state().Attempt.Files)
+		f.start("a")
+		f.follow(func(s *gitsource.Settings) { s.IsPaused = true })
+		f.set(repository{head: "two"})
+		synctest.Sleep(time.Hour)
+		require.Equal(t, []string{"one"}, f.revisions())
+		f.follow(func(s *gitsource.Settings) { s.IsPaused = false })
+		require.Equal(t, []string{"one", "two"}, f.revisions())
+		require.False(t, f.state().Attempt.IsAsked, "or it would run what has failed")
 	})
 }

@@ -4,7 +4,8 @@ package gitsync
 
 import (
 	"bytes"
-	"maps"
+	"slices"
+	"strings"
 	"time"
 
 	"github.com/corebox-os/corebox/pkg/cluster/events"
@@ -18,7 +19,8 @@ import (
 // progress is what the store has of following. Its methods return the next value, and change no map of the last.
 type progress struct {
 	gitsource.State
-	details gitsource.Details
+	details  gitsource.Details
+	dossiers gitsource.Dossiers // which the leader does not read
 }
 
 func (p *progress) copy() *keyspace.Copy {
@@ -44,27 +46,18 @@ func isStoredAs[T any](a, b T) bool {
 
 func (p progress) begun(settings gitsource.Settings, head string, groups map[string]rollout.Group, now time.Time) progress {
 	if p.Source != settings.Source() { // another directory deletes none of the groups of the last one
-		p.Source, p.Groups, p.Drift = settings.Source(), nil, nil
+		p.Source, p.Groups, p.Results, p.Read, p.Drift = settings.Source(), nil, nil, "", nil
 	}
-	p.Attempt, p.details = newAttempt(p.Attempt, settings, head, groups, now.UTC()), gitsource.Details{}
+	p.Attempt, p.details = newAttempt(p.Attempt, gitsource.Cause{Head: head, Request: settings.Request}, groups, now.UTC()), gitsource.Details{}
 	return p
 }
 
-func (p progress) started(commit gitsource.Commit, files map[string]string, now time.Time) progress {
-	p.Attempt.Commit, p.Attempt.Files = commit, files
-	if p.Attempt.Outcome != gitsource.Delayed { // that problem lasts until the commit is through
-		p = p.judged(Verdict{Outcome: gitsource.Applying}, now)
-	}
-	groups := map[string]string{}
-	for group := range files {
-		groups[group] = ""
-	}
-	maps.Copy(groups, p.Groups)
-	p.Groups = groups
-	return p
+// resumed is for a try that somebody may wait for, so that the attempt gets an outcome and an event anew.
+func (p progress) resumed(now time.Time) progress {
+	return p.judged(verdict{Outcome: gitsource.Applying}, now)
 }
 
-func (p progress) judged(v Verdict, now time.Time) progress {
+func (p progress) judged(v verdict, now time.Time) progress {
 	a := &p.Attempt
 	if a.Outcome != v.Outcome {
 		a.Time = now.UTC()
@@ -74,14 +67,18 @@ func (p progress) judged(v Verdict, now time.Time) progress {
 	return p
 }
 
-func (p progress) endedBy(e ending, now time.Time) progress {
-	p = p.judged(e.Verdict, now)
-	p.Attempt.Commit = e.commit
-	if e.Outcome == gitsource.Applied {
-		p.Applied, p.Groups, p.Drift = e.commit, e.digests, nil
+// endedBy takes the versions that the secrets had BEFORE the try read any.
+func (p progress) endedBy(v verdict, secrets map[string]string, now time.Time) progress {
+	p = p.judged(v, now)
+	p.Attempt.Commit = v.Commit
+	if v.Outcome == gitsource.Applied {
+		p.Applied = v.Commit
 	}
-	if e.Outcome.IsFinal() {
-		p.Attempt.Variables = e.variables
+	if v.Secrets != nil {
+		p.Attempt.Variables = map[string]string{}
+	}
+	for _, name := range v.Secrets {
+		p.Attempt.Variables[name] = secrets[name]
 	}
 	return p
 }
@@ -92,17 +89,22 @@ func causedBy(c gitsource.Commit) events.Event {
 }
 
 // eventOf returns the zero value unless an attempt has a new outcome. That is stored together with its event, so it has exactly one.
-func eventOf(before, now gitsource.Attempt) events.Event {
-	if now.Outcome == before.Outcome || now.Outcome == gitsource.Applying {
+func eventOf(before gitsource.Attempt, now gitsource.State, notes []string) events.Event {
+	a := now.Attempt
+	if a.Outcome == before.Outcome || a.Outcome == gitsource.Applying {
 		return events.Event{}
 	}
-	e := causedBy(now.Commit)
-	e.Target, e.Result, e.Detail = "commit/"+now.Commit.Short(), events.OK, now.Commit.Subject
-	if now.Outcome != gitsource.Applied {
-		e.Result, e.Detail = events.Failed, string(now.Outcome)
+	e := causedBy(a.Commit)
+	e.Target, e.Result = "commit/"+a.Commit.Short(), events.Failed
+	var words []string
+	switch {
+	case a.Outcome == gitsource.Applied:
+		e.Result, words = events.OK, []string{a.Commit.Subject}
+	case a.Reason != "":
+		words = []string{strings.TrimSuffix(string(a.Outcome)+": "+a.Position(), ": ")}
+	default:
+		words = now.Unapplied()
 	}
-	if now.Position() != "" {
-		e.Detail += ": " + now.Position()
-	}
+	e.Detail = strings.Trim(strings.Join(slices.Concat(words, notes), "; "), "; ")
 	return e
 }

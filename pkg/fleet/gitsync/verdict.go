@@ -6,48 +6,37 @@ import (
 	"errors"
 	"fmt"
 	"path"
-	"slices"
 	"strings"
+	"time"
 
 	"github.com/corebox-os/corebox/pkg/app/client/apps"
-	"github.com/corebox-os/corebox/pkg/control/rollout"
 	"github.com/corebox-os/corebox/pkg/git/remote"
 	"github.com/corebox-os/corebox/pkg/model/gitsource"
-	"github.com/corebox-os/corebox/pkg/model/project"
 )
 
 // This file says what the end of a try means, and which part of that everybody may read.
 
-// maxDetails bounds an error, in characters.
-const maxDetails = 4000
-
-// A Verdict is how a try has ended. Only Details may quote a config.
-type Verdict struct {
+// A verdict is how a try has ended. Only Details may quote a config.
+type verdict struct {
+	Commit  gitsource.Commit
 	Outcome gitsource.Outcome
+	// File, Line and Reason are those of the Attempt.
 	File    string
 	Line    int
 	Reason  string
 	Details gitsource.Details
+	Notes   []string // for the commit's event
+	// Secrets names those that the projects would take variables from. It is nil if they were not read.
+	Secrets []string
+	// RetryAfter is how long the server wants no further request.
+	RetryAfter time.Duration
 }
 
-// unlessEnded makes a delay a failure, if another try would do harm.
-func (v Verdict) unlessEnded(a gitsource.Attempt, state rollout.State) Verdict {
-	group, reason := whyEnded(a, state)
-	if v.Outcome != gitsource.Delayed || group == "" {
-		return v
-	}
-	v.Outcome, v.File, v.Reason = gitsource.Failed, a.Files[group], reason
-	if v.Details.Error == "" {
-		v.Details.Error = fmt.Sprintf("'nodectl group status %s' says more", group)
-	}
-	return v
-}
-
-func verdictOfFetch(reply remote.Reply) Verdict {
+func verdictOfFetch(reply remote.Reply) verdict {
 	if reply.IsInvalid {
-		return Verdict{Outcome: gitsource.Invalid, File: reply.File, Reason: reply.Failure}
+		return verdict{Outcome: gitsource.Invalid, File: reply.File, Reason: reply.Failure}
 	}
-	return Verdict{Outcome: gitsource.Delayed, Reason: "cannot fetch it: " + reply.Failure}
+	return verdict{Outcome: gitsource.Delayed, Reason: "cannot fetch it: " + reply.Failure, RetryAfter: reply.RetryAfter}
 }
 
 // paths turns those of the replica into those of the repository.
@@ -68,50 +57,11 @@ func (p paths) inDir(file string) string {
 	return path.Join(p.dir, file)
 }
 
-func (p paths) details(err error) gitsource.Details {
-	return gitsource.Details{Error: fmt.Sprintf("%.*s", maxDetails, p.shorten(err.Error()))}
-}
-
-func (p paths) verdictOfPlan(err error) Verdict {
-	if consent, is := errors.AsType[*apps.ConsentError](err); is {
-		return p.verdictOfRisks(consent.Missing)
+// verdictOf takes a failure that is about no single group.
+func (p paths) verdictOf(err error) verdict {
+	details := gitsource.Details{Error: fmt.Sprintf("%.*s", maxError, p.shorten(err.Error()))}
+	if refusal, isRefusal := errors.AsType[*apps.ConfigError](err); isRefusal {
+		return verdict{Outcome: gitsource.Invalid, File: p.inDir(refusal.File), Reason: "its groups cannot be listed", Details: details}
 	}
-	refusal, isRefusal := errors.AsType[*apps.ConfigError](err)
-	if !isRefusal {
-		return Verdict{Outcome: gitsource.Delayed, Reason: "it cannot be planned now", Details: p.details(err)}
-	}
-	v := Verdict{Outcome: gitsource.Invalid, File: p.inDir(refusal.File), Line: refusal.Line, Details: p.details(err)}
-	if inProject, is := errors.AsType[*project.PositionError](err); is {
-		v.File, v.Line = p.shorten(inProject.File), inProject.Line
-	}
-	return v
-}
-
-func (p paths) verdictOfRisks(missing []apps.MissingConsent) Verdict {
-	v := Verdict{Outcome: gitsource.NeedsConsent, File: p.inDir(missing[0].File), Reason: "an operator has to approve what it does to group " + missing[0].Group}
-	for _, risk := range missing {
-		v.Details.Risks = append(v.Details.Risks, gitsource.Risk{ID: risk.ID, Text: risk.Group + ": " + strings.TrimPrefix(risk.Text, risk.Group+" ")})
-	}
-	return v
-}
-
-func (p paths) verdictOfRun(result apps.ApplyResult, err error) Verdict {
-	find := func(outcome apps.Outcome) int {
-		return slices.IndexFunc(result.Groups, func(g apps.GroupResult) bool { return g.Outcome == outcome })
-	}
-	failed, paused, skipped := find(apps.Failed), find(apps.Paused), find(apps.Skipped)
-	switch {
-	case err != nil && failed >= 0:
-		g := result.Groups[failed]
-		return Verdict{Outcome: gitsource.Delayed, File: p.inDir(g.File), Reason: "group " + g.Name + " is held up", Details: p.details(err)}
-	case err != nil:
-		return Verdict{Outcome: gitsource.Delayed, Details: p.details(err)}
-	case paused >= 0:
-		g := result.Groups[paused]
-		return Verdict{Outcome: gitsource.Delayed, File: p.inDir(g.File), Reason: "the rollout of group " + g.Name + " is paused"}
-	case skipped >= 0:
-		g := result.Groups[skipped]
-		return Verdict{Outcome: gitsource.Delayed, File: p.inDir(g.File), Reason: "group " + g.Name + " waits for a rollout that is paused"}
-	}
-	return Verdict{Outcome: gitsource.Applied}
+	return verdict{Outcome: gitsource.Delayed, Reason: "it cannot be planned now", Details: details}
 }

@@ -8,21 +8,16 @@ import (
 	"strconv"
 	"time"
 
-	clientv3 "go.etcd.io/etcd/client/v3"
-
 	"github.com/corebox-os/corebox/pkg/app/client/catalog"
 	"github.com/corebox-os/corebox/pkg/base/clock"
 	"github.com/corebox-os/corebox/pkg/base/drainer"
 	"github.com/corebox-os/corebox/pkg/control/rollout"
 	"github.com/corebox-os/corebox/pkg/control/upgrades"
-	"github.com/corebox-os/corebox/pkg/fleet/gitsync"
-	"github.com/corebox-os/corebox/pkg/git/remote"
-	"github.com/corebox-os/corebox/pkg/model/gitsource"
 	"github.com/corebox-os/corebox/pkg/model/permit"
 	"github.com/corebox-os/corebox/pkg/model/project"
 )
 
-// This file has what people do to a fleet, and the repository and the registry that they do it through.
+// This file has what people do to a fleet, and the registry that they do it through.
 
 const (
 	soak         = time.Minute
@@ -43,49 +38,10 @@ func (f *fleet) withOptions(d catalog.Draft) (_ catalog.Draft, err error) {
 	d.Timeout, d.Settle = trialTimeout, 2*time.Second
 	d.Strategy = rollout.Strategy{Parallel: 1}
 	d.Strategy.Batch, err = project.ParseAmount(f.batch)
-	if d.Number > 1 && f.canaries > 0 && d.Group != shop {
+	if d.Number > 1 && f.canaries > 0 && d.Group == site {
 		d.Strategy.Canary, d.Strategy.Soak = project.Amount{Number: f.canaries}, soak
 	}
 	return d, err
-}
-
-func (f *fleet) commit(c content) {
-	f.edit(func() {
-		c = f.name("commit", c)
-		f.head, f.contents[c.id], f.contents[string(configOf(c.id))] = c.id, c, c
-	})
-}
-
-func configOf(commit string) []byte {
-	return fmt.Appendf(nil, `{"ignition": {"version": "3.4.0"}, "storage": {"files": [{"path": "/etc/%s"}]}}`, commit)
-}
-
-func (f *fleet) readHead(remote.Repository, context.Context) (head string, _ error) {
-	f.edit(func() { head = f.head })
-	return head, nil
-}
-
-func noDrift(context.Context, *clientv3.Client, []string) (map[string][]string, error) {
-	return nil, nil
-}
-
-// applyCommit stands for a checkout with one config.
-func (f *fleet) applyCommit(ctx context.Context, store *clientv3.Client, t *gitsync.Try) (gitsync.Verdict, error) {
-	t.Attempt.Commit.Author, t.Files[base] = "ann@example.com", "base.bu"
-	ctx, err := t.Start(ctx, store)
-	if err != nil {
-		return gitsync.Verdict{}, err
-	}
-	clock.Sleep(ctx, 2*time.Second)
-	groups, err := catalog.Open(ctx, store, nil)
-	if err != nil {
-		return gitsync.Verdict{}, err
-	}
-	d, err := f.withOptions(groups.Draft(base, configOf(t.Attempt.Head)))
-	if err == nil {
-		_, _, err = catalog.Writer{Store: store}.Set(ctx, groups, d, t.Attempt.Commit.AsAuthor())
-	}
-	return gitsync.Verdict{Outcome: gitsource.Applied}, err
 }
 
 func pinned(digest string) project.Image {

@@ -33,9 +33,10 @@ const (
 
 // The groups. Each has one service, which has the group's name.
 const (
-	base = "base" // a config for all nodes, from Git; its service has a name in DNS
-	site = "site" // an application without data, which follows its tag
-	shop = "shop" // an application on one node, with migrations
+	base  = "base"  // a config for all nodes, from Git; its service has a name in DNS
+	users = "users" // another config from Git, without a service
+	site  = "site"  // an application without data, which follows its tag
+	shop  = "shop"  // an application on one node, with migrations
 )
 
 // A shape says what a fleet consists of.
@@ -54,6 +55,8 @@ type content struct {
 	isBroken  bool          // it does not start
 	failsLate bool          // it stops working during a soak
 	hasExtra  bool          // the config has a unit that others lack
+	isInvalid bool          // its config cannot be read
+	locksOut  bool          // so it needs consent
 	migration time.Duration // of shop's data
 }
 
@@ -74,8 +77,12 @@ type fleet struct {
 	nodes         []*node
 	byName        map[string]*node
 	conns         []*kvtest.Conn
-	contents      map[string]content // by a commit, the text of a config, the ID of a definition, or a version
+	contents      map[string]content // by their own ID, the ID of a definition, or a version
 	head          string             // of the repository
+	trees         map[string]tree    // by commit
+	approved      map[string]bool    // by the ID of a content
+	changedDuring string             // the commit at the last change by hand; the store's lock guards it
+	dir           string             // for the checkouts
 	tag           string             // the digest that site's tag stands for
 	serial        int
 	hasLostCanary bool                 // an operator has rebooted that of a release, which halts it
@@ -110,6 +117,7 @@ func simulate(t *testing.T, s shape, story func(*fleet)) {
 		f := &fleet{
 			shape: s, t: t, ctx: ctx, store: kvtest.New(), began: time.Now(),
 			byName: map[string]*node{}, contents: map[string]content{}, tried: map[string][]attempt{}, tag: "first",
+			trees: map[string]tree{}, approved: map[string]bool{}, dir: t.TempDir(),
 		}
 		defer func() {
 			stop()
@@ -147,7 +155,8 @@ func (f *fleet) found() {
 		}
 	})
 	synctest.Sleep(time.Second)
-	f.commit(content{hasExtra: true})
+	f.commit(base, content{hasExtra: true})
+	f.commit(users, content{})
 	settings := gitsource.Settings{URL: "https://git.test/fleet", Interval: 15 * time.Second, Version: 1}
 	require.NoError(f.t, following.Settings.Set(f.ctx, f.operator.Client, settings))
 	for _, group := range []string{site, shop} {

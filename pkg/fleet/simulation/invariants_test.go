@@ -66,7 +66,10 @@ func (n *node) runsBad(group string) bool {
 // checkTurn is called before a group's service restarts. A turn need not wait for an instance that is down through no doing of ours.
 func (n *node) checkTurn(group string, c content) {
 	n.checkCanary(c)
-	if group == base {
+	if c.locksOut && !n.f.approved[c.id] {
+		n.f.violate(c.id + " has locked " + n.Name + " out without consent")
+	}
+	if group == base || group == users {
 		n.checkMigration()
 	}
 	isInOurHands := func(other *node) bool {
@@ -128,6 +131,7 @@ func (f *fleet) checkWrite(c kvtest.Commit) {
 		return e.Type == mvccpb.PUT && strings.HasPrefix(string(e.Kv.Key), layout.Events)
 	})
 	for _, e := range c.Events {
+		f.checkRevision(c, e)
 		change := changeOf(e)
 		if change != "" {
 			f.note(change)

@@ -6,6 +6,7 @@ import (
 	"context"
 	"fmt"
 	"maps"
+	"path/filepath"
 	"reflect"
 	"slices"
 	"strings"
@@ -173,6 +174,9 @@ func (n *node) start() {
 	n.startUpdater()
 	n.note("is up with " + n.status.Running.Version)
 	for group, what := range n.held {
+		if group == users {
+			continue
+		}
 		n.run(group, what.content)
 	}
 	n.f.later(b.ctx, startTime+n.delay+time.Second, func() { n.isLost = false })
@@ -198,7 +202,7 @@ func (n *node) campaign() {
 	elections := map[string]runner.Election{
 		asCoordinator: coordinator.Election(log, autoupdate.Controller(autoupdate.Replica{Log: log, LookUp: f.lookUp})),
 		asDriver:      upgrader.Election(n.Name, updaters{n}, openBundle, log),
-		asGitsync:     gitsync.Election(gitsync.Replica{Log: log, Head: f.readHead, Apply: f.applyCommit, Drift: noDrift}),
+		asGitsync:     gitsync.Election(gitsync.Replica{Log: log, Head: f.readHead, Fetch: f.fetch, Nodes: planners{f: f}, Dir: filepath.Join(f.dir, n.Name), Drift: noDrift}),
 	}
 	for purpose, election := range elections {
 		r := runner.Runner{Store: n.dial(purpose, layout.Operator), Node: n.Name, TTL: leaseTTL, Log: log}

@@ -26,6 +26,7 @@ func (f *fleet) converge(mustSucceed bool) {
 	began, unsettled := time.Now(), ""
 	for pause := 5 * time.Second; time.Since(began) < limit; pause += pause / 8 {
 		synctest.Sleep(pause)
+		_ = f.approve() // it is repeated
 		if unsettled = f.unsettled(mustSucceed); unsettled == "" {
 			f.edit(func() { f.isFounded = true })
 			return
@@ -50,8 +51,8 @@ func (f *fleet) unsettled(mustSucceed bool) string {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	mustSucceed = mustSucceed && !f.hasLostCanary
-	if followed.Applied.ID != f.head {
-		return "the repository's head is not applied"
+	if why := f.unfollowed(followed, groups.Groups, mustSucceed); why != "" {
+		return why
 	}
 	for _, n := range f.nodes {
 		if n.boot != nil && n.isActive && n.status.State == control.Waiting {

@@ -29,7 +29,7 @@ func costPerNode(t *testing.T, size int) (requests, bytes float64) {
 	}
 	simulate(t, s, func(f *fleet) {
 		requestsBefore, bytesBefore := f.traffic()
-		f.commit(content{})
+		f.commit(base, content{})
 		f.converge(true)
 		require.NoError(t, f.handOver(content{}))
 		f.converge(true)

@@ -6,11 +6,14 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"slices"
 	"time"
 
 	"github.com/corebox-os/corebox/pkg/app/node/follower"
 	"github.com/corebox-os/corebox/pkg/base/clock"
 	"github.com/corebox-os/corebox/pkg/base/drainer"
+	"github.com/corebox-os/corebox/pkg/control/rollout"
+	"github.com/corebox-os/corebox/pkg/model/errcode"
 	"github.com/corebox-os/corebox/pkg/model/finding"
 	"github.com/corebox-os/corebox/pkg/model/project"
 	"github.com/corebox-os/corebox/pkg/node/provision"
@@ -106,7 +109,7 @@ func (f *fleet) contentOf(d provision.GroupDocument) content {
 	if m, err := project.ParseManifest(d.Text); project.IsManifest(d.Text) && err == nil {
 		return f.contents[m.Services[0].DefinitionID] // an automatic update makes a good one
 	}
-	return f.contents[string(d.Text)]
+	return f.contents[idInConfig.FindString(string(d.Text))]
 }
 
 func (n *node) try(ctx context.Context, r follower.Request) (reply follower.Reply) {
@@ -114,6 +117,11 @@ func (n *node) try(ctx context.Context, r follower.Request) (reply follower.Repl
 	defer interrupt()
 	t, takes := &trial{documents: map[string]installed{}, interrupt: interrupt}, time.Duration(0)
 	n.step(ctx, 0, func() {
+		locksOut := slices.ContainsFunc(r.Trial.Documents, func(d provision.GroupDocument) bool { return n.f.contentOf(d).locksOut })
+		if locksOut && r.Trial.IsUnchecked && !slices.Contains(r.Trial.Agreed, rollout.Digest([]byte(lockout))) {
+			reply.Failure, reply.Cause.Code = "it needs consent", errcode.NeedsConsent
+			return
+		}
 		n.trials[r.Project] = t
 		for _, d := range r.Trial.Documents {
 			c := n.f.contentOf(d)
@@ -123,7 +131,9 @@ func (n *node) try(ctx context.Context, r follower.Request) (reply follower.Repl
 				n.checkTurn(d.Group, c)
 				n.migrate(c)
 			}
-			takes = max(takes, n.run(d.Group, c))
+			if d.Group != users {
+				takes = max(takes, n.run(d.Group, c))
+			}
 			if c.isBroken && !r.Trial.Restore {
 				reply.Failure = "it does not start"
 			}
@@ -172,7 +182,7 @@ func (n *node) revert(ctx context.Context, r follower.Request) (reply follower.R
 		for group := range t.documents {
 			n.note("reverts " + group)
 			delete(n.services, group)
-			if before, had := n.held[group]; had {
+			if before, had := n.held[group]; had && group != users {
 				n.run(group, before.content)
 			}
 		}

@@ -50,10 +50,19 @@ func (s story) content() content {
 // change ignores a command that fails, as it may without a quorum.
 func (s story) change(f *fleet) {
 	var err error
-	switch c, n := s.content(), f.nodes[s.IntN(f.size)]; s.IntN(12) {
+	switch c, n := s.content(), f.nodes[s.IntN(f.size)]; s.IntN(16) {
 	case 0, 1:
 		c.hasExtra = s.IntN(2) == 0
-		f.commit(c)
+		c.isInvalid = s.hasBadChanges && s.IntN(5) == 0
+		f.commit(base, c)
+	case 12:
+		f.commit(users, content{locksOut: s.IntN(2) == 0})
+	case 13:
+		f.commit("", content{})
+	case 14:
+		err = f.changeByHand()
+	case 15:
+		err = f.approve()
 	case 2, 3, 4:
 		err = f.handOver(c)
 	case 5:

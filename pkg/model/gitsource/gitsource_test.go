@@ -12,7 +12,7 @@ import (
 )
 
 // stored reads a golden file, which must have every field, and come back unchanged.
-func stored[T Record | Details](t *testing.T, name string) (value T) {
+func stored[T Record | Details | Dossier](t *testing.T, name string) (value T) {
 	t.Helper()
 	text, err := os.ReadFile("testdata/" + name)
 	require.NoError(t, err)
@@ -28,6 +28,9 @@ func requireFilled(t *testing.T, v reflect.Value) {
 	t.Helper()
 	for field, value := range v.Fields() {
 		require.False(t, value.IsZero(), "the golden file lacks %s", field.Name)
+		if results, is := reflect.TypeAssert[map[string]Result](value); is {
+			requireFilled(t, reflect.ValueOf(results["shop"]))
+		}
 		if value.Kind() == reflect.Struct && field.Type != reflect.TypeFor[time.Time]() {
 			requireFilled(t, value)
 		}
@@ -42,36 +45,53 @@ func TestTheStoredFormatStays(t *testing.T) {
 	require.Equal(t, []Outcome{"applying", "applied", "invalid", "delayed", "failed"}, []Outcome{Applying, Applied, Invalid, Delayed, Failed})
 }
 
-func TestAConsentCoversOnlyWhatWasShown(t *testing.T) {
-	r, details := stored[Record](t, "record.json"), stored[Details](t, "details.json")
-	code := ApprovalCode(r.State.Attempt.Commit, details.Risks)
-	next, err := r.Approve(code, details)
+func TestTheRecordOfTheFirstFormatOpens(t *testing.T) {
+	text, err := os.ReadFile("testdata/record-0.10.0.json")
 	require.NoError(t, err)
-	require.Equal(t, Approval{Commit: r.State.Attempt.Head, Risks: []string{"first", "second"}}, next.Approval)
-	require.Equal(t, r.Settings.Request+1, next.Request)
+	var old Record
+	require.NoError(t, json.Unmarshal(text, &old))
+	want := stored[Record](t, "record.json")
+	want.Settings.IsPaused, want.State.Attempt.IsAsked, want.State.Read, want.State.Results = false, false, "", nil
+	require.Equal(t, want, old)
+	require.Equal(t, "text", stored[Details](t, "details.json").Error)
+}
+
+func TestAConsentCoversOnlyWhatWasShown(t *testing.T) {
+	r, shop := stored[Record](t, "record.json"), stored[Dossier](t, "dossier.json")
+	all := Dossiers{"shop": shop, "blog": {Risks: []Risk{{ID: "first"}, {ID: "other"}}}}
+	code := shop.ApprovalCode("shop")
+	next, groups, err := r.Approve(code, all)
+	require.NoError(t, err)
+	require.Equal(t, []string{"shop"}, groups)
+	require.Equal(t, Approval{Risks: []string{"first", "second"}}, next.Approval)
+	require.Equal(t, r.Settings.Request, next.Request, "or what has failed would run again")
 	require.Zero(t, next.Requesting().Approval)
 
-	for name, change := range map[string]func(*Record, *Details){
-		"a commit with the same start": func(r *Record, _ *Details) { r.State.Attempt.Commit.ID = "2222222" + strings.Repeat("3", 33) },
-		"a further risk":               func(_ *Record, d *Details) { d.Risks = append(d.Risks, Risk{ID: "third"}) },
-		"another text":                 func(_ *Record, d *Details) { d.Risks = []Risk{{ID: "second", Text: "worse"}} },
-		"another outcome":              func(r *Record, _ *Details) { r.State.Attempt.Outcome = Invalid },
-		"other settings":               func(r *Record, _ *Details) { r.Settings = r.Settings.Requesting() },
-	} {
-		changed, now := r, details
-		change(&changed, &now)
-		_, err := changed.Approve(code, now)
-		require.Error(t, err, name)
+	_, _, err = r.Approve(code+",blog", all)
+	require.Error(t, err)
+	_, _, err = r.Approve(code, Dossiers{"shop": {Risks: append(shop.Risks, Risk{ID: "third"})}})
+	require.Error(t, err)
+	r.State.Results["shop"] = Result{Outcome: Invalid}
+	_, _, err = r.Approve(code, all)
+	require.Error(t, err)
+}
+
+func TestACommitIsOverOnlyIfAllItsGroupsAre(t *testing.T) {
+	for other, want := range map[Outcome]Outcome{Applied: Failed, Applying: Delayed, Paused: Delayed, Delayed: Delayed, NeedsConsent: NeedsConsent, Invalid: Invalid} {
+		require.Equal(t, want, Worst(map[string]Result{"a": {Outcome: Failed}, "b": {Outcome: other}}))
 	}
+	require.Equal(t, Applied, Worst(nil))
 }
 
 func TestARecoveryKeepsTheSettingsButNoConsent(t *testing.T) {
 	r := stored[Record](t, "record.json")
-	want := Record{Settings: r.Settings, State: State{Source: r.State.Source, Applied: r.State.Applied, Groups: map[string]string{"shop": ""}}}
+	want := Record{Settings: r.Settings, State: State{Source: r.State.Source, Applied: r.State.Applied, Groups: map[string]string{"shop": ""}, Results: map[string]Result{}}}
 	want.Settings.Approval = Approval{}
 	require.Equal(t, want, r.Lasting())
-	r.State.Attempt.Outcome = Failed
+	r.State.Attempt.Outcome, r.State.Results["shop"] = Failed, Result{Outcome: Failed, Before: 7}
 	require.Equal(t, Failed, r.Lasting().State.Attempt.Outcome)
+	require.Equal(t, Result{Outcome: Failed}, r.Lasting().State.Results["shop"])
+	r.Settings.IsPaused = false
 	require.False(t, r.IsActive(), "it is a rehearsal")
 }
 
@@ -81,6 +101,7 @@ func TestAnotherURLGetsNoCredential(t *testing.T) {
 	next := s.ForURL("https://other.example.com/fleet")
 	require.Empty(t, next.Secret+next.CA)
 	require.Equal(t, s.Signers, next.Signers)
+	require.Equal(t, "main production", next.Branch+" "+next.Path)
 	require.NoError(t, next.Check())
 }
 

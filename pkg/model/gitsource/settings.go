@@ -36,11 +36,14 @@ type Settings struct {
 	// Context is the name by which the operator knows the cluster. A Compose project may insist on one.
 	Context string `json:"context,omitempty"`
 
+	// IsPaused says that no replica polls, or stores a revision.
+	IsPaused bool `json:"paused,omitempty"`
+
 	// Version rises with each change.
 	Version int `json:"version"`
 	// Request rises whenever an operator wants the newest commit to be applied again.
 	Request  int      `json:"request"`
-	Approval Approval `json:"approval,omitzero"` // it belongs to Request
+	Approval Approval `json:"approval,omitzero"`
 }
 
 // Signers are the keys of which one must have signed a commit. If there are none, no signature is needed.
@@ -52,10 +55,9 @@ type Signers struct {
 // Count returns the number of SSH keys and PGP blocks.
 func (s Signers) Count() int { return len(s.SSH) + len(s.PGP) }
 
-// An Approval is an operator's consent to some risks of one commit.
+// An Approval is an operator's consent to some risks.
 type Approval struct {
-	Commit string   `json:"commit"`
-	Risks  []string `json:"risks"` // their IDs
+	Risks []string `json:"risks"` // their IDs
 }
 
 // Source names the directory that is followed.
@@ -116,10 +118,12 @@ func (s Settings) Requesting() Settings {
 }
 
 // ForURL returns the settings that a URL begins with. Another server gets neither the credential nor the trust of the last one,
-// but a signature stays required.
+// but a signature stays required, and the branch and the path stay.
 func (s Settings) ForURL(url string) Settings {
 	if url == s.URL {
 		return s
 	}
-	return Settings{URL: url, Interval: cmp.Or(s.Interval, DefaultInterval), Signers: s.Signers, Context: s.Context, Version: s.Version, Request: s.Request}
+	s.URL, s.Interval = url, cmp.Or(s.Interval, DefaultInterval)
+	s.Secret, s.CA, s.HostKeys = "", "", nil
+	return s
 }

@@ -70,8 +70,9 @@ const (
 	Coordinator    = Rollouts + "coordinator"     // that replica's name, under its lease
 	FollowSettings = Follow + "settings"
 	FollowState    = Follow + "state"
-	FollowLeader   = Follow + "leader"  // that replica's name, under its lease
-	FollowDetails  = Secrets + "follow" // an error in it may quote a config
+	FollowLeader   = Follow + "leader"         // that replica's name, under its lease
+	FollowDetails  = Secrets + "follow"        // an error in it may quote a config
+	FollowGroups   = Secrets + "follow-groups" // likewise
 )
 
 // Upgrades of the operating system.

@@ -103,6 +103,7 @@ func Table() []Row {
 		{FollowState, "gitsource.State", Everybody, Operators, none, Converted},
 		{FollowLeader, "string", Everybody, Operators, none, NotSaved},
 		{FollowDetails, "gitsource.Details", Operators, Operators, none, NotSaved},
+		{FollowGroups, "gitsource.Dossiers", Operators, Operators, none, NotSaved},
 		{UpgradeOrders, "upgrades.Orders", Everybody, Operators, none, Converted},
 		{UpgradeCourses, "upgrades.Course", Everybody, Operators, none, NotSaved},
 		{UpgradeRecords, "upgrades.Record", Everybody, Operators, none, NotSaved},

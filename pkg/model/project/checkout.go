@@ -5,15 +5,20 @@ import (
 	"strings"
 )
 
-// A Checkout is a commit of a followed repository, from which a replica reads a project. The project then gets nothing
-// from that host: no file, no variable and no build.
+// A Checkout is a directory of configs, whose projects take variables from the cluster's secrets.
 type Checkout struct {
-	Root string // the directory that no path may leave
+	// Root is set if a replica reads a commit. No path may leave it, and the project gets no variable and no build from that host.
+	Root string
+	// IsBlind says that the secrets cannot be read. What they may have is then no fault, and goes to Loaded.Unknown.
+	IsBlind bool
 	// Secrets has the values of the cluster's secrets that VariablesSecret may name for the group.
 	Secrets map[string][]byte
 	// ByHand is what the last deploy by hand has had.
 	ByHand HandInputs
 }
+
+// IsOnReplica takes nil for a project that is in no directory of configs.
+func (c *Checkout) IsOnReplica() bool { return c != nil && c.Root != "" }
 
 // HandInputs are the Variables, Files and Profiles of the Inputs of a deploy by hand. A commit falls back to them.
 type HandInputs struct {

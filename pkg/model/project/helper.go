@@ -46,7 +46,7 @@ type LoadRequest struct {
 	// Architectures decide whether another index of a tag in Pinned is another image.
 	Architectures Architectures
 	Cache         string // a directory for what registries have given, or ""
-	// Checkout is set if the Files are in a followed repository.
+	// Checkout is set if the Files are in a directory of configs.
 	Checkout *Checkout `json:",omitempty"`
 }
 
@@ -69,6 +69,7 @@ type OldService struct {
 type Identity struct {
 	Name, Context string
 	Files         []string
+	IsNamed       bool // the Name is the project's own, and not that of its directory
 }
 
 // Loaded is the response to a LoadRequest.
@@ -89,6 +90,8 @@ type Loaded struct {
 	Offsets    map[string]int64
 	Builder    string            // as in the request; its engine has the blobs without an offset
 	Postgres   map[string]string // see Outline
+	// Unknown has a sentence for each thing that only the cluster can know. See Checkout.IsBlind.
+	Unknown []string `json:",omitempty"`
 }
 
 // Err returns the failure, or nil.

@@ -16,7 +16,7 @@ import (
 func runLoader(ctx context.Context, request project.LoadRequest, spool *os.File, log io.Writer) (project.Loaded, error) {
 	input, _ := json.Marshal(request) // no field can fail
 	cmd := helper(ctx, log, "load")
-	if request.Checkout != nil {
+	if request.Checkout.IsOnReplica() {
 		cmd.Env = registryEnvironment()
 	}
 	// The helper exits when this pipe ends, which the kernel sees to however this process dies.

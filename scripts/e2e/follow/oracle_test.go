@@ -24,6 +24,7 @@ type status struct {
 		Attempt struct{ Head, Outcome string }
 	}
 	Details struct{ Error string }
+	Groups  map[string]struct{ Error string }
 }
 
 type problem struct {
@@ -108,7 +109,7 @@ func (w *world) awaitApplied(head commit) error {
 		if tries == 2 {
 			return sequence.Violated("the way on leads on", fmt.Sprintf("%+v", s))
 		}
-		w.T.Logf("%s: %s %s", head.short(), s.State.Attempt.Outcome, s.Details.Error)
+		w.T.Logf("%s: %s %s %v", head.short(), s.State.Attempt.Outcome, s.Details.Error, s.Groups)
 		w.requests[head.short()]++
 		w.operator().Run("nodectl follow --timeout 2m " + command + " || true") // the outcome is judged next
 		s, err = w.awaitOutcome(head)
@@ -130,7 +131,7 @@ func (w *world) awaitApplied(head commit) error {
 func (w *world) isOnlyNews() bool { return w.settled == len(w.history)-1 }
 
 func (w *world) wayOn(head commit, s status) (command string, err error) {
-	if err := w.findProblem("git commit "+head.short(), "", true); err != nil {
+	if err := w.findProblem("git ", "", true); err != nil {
 		return "", sequence.Violated("a problem says why not", err.Error())
 	}
 	switch outcome := s.State.Attempt.Outcome; {
@@ -155,10 +156,10 @@ func (w *world) awaitRefused(head commit) error {
 	switch {
 	case head.fault == "syntax":
 		where += ":" // before its line
-	case head.fault == "unit" && !w.isOnlyNews(): // something else may be in the way first
-		where = ""
+	case head.fault == "unit": // the problem names the group
+		where = "has failed"
 	}
-	if err := w.findProblem("git commit "+head.short(), where, true); err != nil {
+	if err := w.findProblem("git ", where, true); err != nil {
 		return sequence.Violated("a broken commit is a problem with its file", fmt.Sprintf("%v; %+v", err, s))
 	}
 	return w.checkUnchanged()

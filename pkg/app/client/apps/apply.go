@@ -10,6 +10,7 @@ import (
 
 	"github.com/corebox-os/corebox/pkg/app/client/catalog"
 	"github.com/corebox-os/corebox/pkg/app/client/plan"
+	"github.com/corebox-os/corebox/pkg/control/rollout"
 	"github.com/corebox-os/corebox/pkg/model/advice"
 	"github.com/corebox-os/corebox/pkg/model/project"
 )
@@ -24,7 +25,7 @@ type (
 	Words = advice.Words
 	// A Commit is the state of a Git repository that a directory is from.
 	Commit = plan.Commit
-	// A ConfigError says which file of a directory is refused. Nothing has changed then.
+	// A ConfigError says which file of a directory is refused.
 	ConfigError = catalog.ConfigError
 	// FileChanges are the changes of files that some nodes have in common.
 	FileChanges = catalog.FileChanges
@@ -41,25 +42,41 @@ type ApplyRequest struct {
 	HidesCommit bool
 	// Ancestry says what a commit that was applied earlier is to Commit. Without it, no commit counts as older.
 	Ancestry func(ctx context.Context, applied string) (plan.Ancestry, error)
-	// Source completes what a group is read from, as with its variables.
-	Source func(ctx context.Context, group string, found Source) (Source, error)
 	// Diff prints changes of files, for a dry run.
 	Diff func(FileChanges) error
 
 	Overrides map[string]project.Consents // by group
-	// Yes gives every consent, and Agreed those with some IDs.
-	Yes    bool
-	Agreed []string
+	Yes       bool                        // gives every consent
 
 	// Prune deletes the groups that the directory has had and now lacks. Those are the groups of its Origin or, unless that is nil, PruneOnly.
 	Prune     bool
 	PruneOnly []string
 
-	DryRun      bool
-	KeepGoing   bool // after a group has failed, the others are still rolled out, but none is deleted
-	NoWait      bool
-	NoBackup    bool
-	SkipsFailed bool // a config whose rollout has halted is not tried again, and counts as failed
+	DryRun bool
+	// KeepGoing lets a group that is refused, lacks a consent or fails hold up only the groups that are tied to it.
+	KeepGoing bool
+	NoWait    bool
+	NoBackup  bool
+
+	// Checkout is that of a Source, and Ledger is set with it.
+	Checkout string
+	Ledger   Ledger
+}
+
+// A Ledger remembers the earlier tries of a directory, and stands in for the operator. Several goroutines call it.
+type Ledger interface {
+	// Treat is catalog.DirectoryRequest.Treat. It comes before the other calls about a group, unless that cannot be read.
+	Treat(catalog.Wanted) catalog.Treatment
+	// Consents reports whether a group may change in spite of some risks, of which there may be none.
+	Consents(group string, risks []MissingConsent) bool
+	// AuthorOf returns the author of a group's revision.
+	AuthorOf(group string) string
+	// CameTogether reports whether one commit has changed two groups.
+	CameTogether(a, b string) bool
+	// Note takes a line about a group, or about the directory for "". Any role may read one that is public.
+	Note(group, line string, isPublic bool)
+	// Report takes an outcome of Run as soon as it is known.
+	Report(GroupResult)
 }
 
 // An Outcome is what has become of a group.
@@ -67,16 +84,20 @@ type Outcome string
 
 // The outcomes.
 const (
-	Unchanged Outcome = "unchanged"
-	Planned   Outcome = "planned" // in a dry run
-	Stored    Outcome = "stored"  // with NoWait
-	RolledOut Outcome = "rolled out"
-	Waiting   Outcome = "waiting" // it is stored, but no node matches it
-	Paused    Outcome = "paused"  // it is stored, and waits for an operator
-	Deleted   Outcome = "deleted"
-	Extra     Outcome = "extra" // Prune would delete it
-	Failed    Outcome = "failed"
-	Skipped   Outcome = "skipped" // because of another group
+	Unchanged   Outcome = "unchanged"
+	Planned     Outcome = "planned"
+	Stored      Outcome = "stored" // with NoWait
+	RolledOut   Outcome = "rolled out"
+	Waiting     Outcome = "waiting" // it is stored, but no node matches it
+	Paused      Outcome = "paused"  // it is stored, and waits for an operator
+	Deleted     Outcome = "deleted"
+	Extra       Outcome = "extra" // Prune would delete it
+	Refused     Outcome = "refused"
+	Unconsented Outcome = "unconsented"
+	Failed      Outcome = "failed"
+	Skipped     Outcome = "skipped"   // because of another group
+	Left        Outcome = "left"      // by its Treatment
+	Overruled   Outcome = "overruled" // likewise
 )
 
 // A GroupResult is the part of an ApplyResult about one group.
@@ -84,8 +105,12 @@ type GroupResult struct {
 	Name     string
 	File     string // relative to the directory; empty for a group that it lacks
 	Revision int
+	Digest   string // of that revision
 	Outcome  Outcome
-	Err      error // for Failed
+	Err      error  // for Failed; for Refused, it is a *ConfigError
+	HeldBy   string // the other group, for Skipped
+	// HasHalted says that the revision has failed on nodes. Any other failure may pass.
+	HasHalted bool
 }
 
 // An ApplyResult says what a DirectoryChange has done, also if that fails.
@@ -97,67 +122,68 @@ type ApplyResult struct {
 	Differs bool
 }
 
-// A MissingConsent is a risk that somebody has to agree to.
-type MissingConsent struct {
-	ID          string // the same for the same risk, whenever it is planned
-	Group, File string
-	Text        string
-	summary     string // continues "this"
-}
-
-// A ConsentError lists all that a directory needs consent for. Nothing has changed then.
-type ConsentError struct{ Missing []MissingConsent }
-
-func (e *ConsentError) Error() string {
-	return plan.Consent{Risk: e.Missing[0].summary}.Obtain(nil).Error()
-}
-
 // A DirectoryChange is the plan for a directory.
 type DirectoryChange struct {
 	client  *Client
 	request ApplyRequest
 	dir     catalog.Directory
-	result  ApplyResult
-	// needed has the consents of the whole plan. All are given once ProposeDirectory has succeeded.
-	needed []MissingConsent
-	// lockouts has the further consents that only a commit needs.
-	lockouts []MissingConsent
-	// first is the plan of the first step, which no other step can outdate.
-	first *Change
+	warn    func(line string) // that of the client, before it was wrapped
+	// subject is the group that the client's warnings are about, while the directory is planned.
+	subject string
+
+	// risks has what each group needs consent for, and unchecked the nodes that could not say what it does to SSH.
+	risks     map[string][]MissingConsent
+	unchecked map[string][]string
+	// plans lacks the groups whose refusal an earlier group may remove the cause of.
+	plans map[string]*Change
+	// older has the unchanged groups that are from a later commit. goesBack names the groups that need consent for that.
+	older    []catalog.Draft
+	goesBack []string
+
+	mu     sync.Mutex // guards result while it runs
+	result ApplyResult
 }
 
-// ProposeDirectory shows what a directory would change, and fails unless all of that may run. Nothing has changed when it returns.
-// It must be the first use of the Client.
+// ProposeDirectory shows what a directory would change. Without KeepGoing, it fails unless all of that may run.
+// Nothing has changed when it returns. It must be the first use of the Client.
 func (c *Client) ProposeDirectory(ctx context.Context, r ApplyRequest) (a *DirectoryChange, err error) {
-	c.Warn = eachOnce(c.Warn) // a group is planned again before its rollout
-	a = &DirectoryChange{client: c, request: r}
+	a = &DirectoryChange{client: c, request: r, warn: eachOnce(c.Warn), risks: map[string][]MissingConsent{}, unchecked: map[string][]string{}, plans: map[string]*Change{}}
+	c.Warn = func(line string) { a.warnOf(a.subject, line) }
 	if err := c.reader().NeedCatalog(ctx); err != nil {
 		return a, err
 	}
 	c.steps.StopsAtPause = true
-	a.dir, err = c.groups().ReadDirectory(ctx, catalog.DirectoryRequest{
-		Dir: r.Dir, Log: r.Log, Commit: r.Commit, Origin: r.Origin, Source: r.Source, Overrides: r.Overrides,
-		Prune: r.Prune, PruneOnly: r.PruneOnly, SkipsFailed: r.SkipsFailed,
-	})
+	request := catalog.DirectoryRequest{
+		Dir: r.Dir, Checkout: r.Checkout, Log: a.logOf, Commit: r.Commit, Origin: r.Origin, Overrides: r.Overrides,
+		Prune: r.Prune, PruneOnly: r.PruneOnly, IsPreview: r.DryRun,
+	}
+	if r.Ledger != nil {
+		request.Treat = r.Ledger.Treat
+	}
+	a.dir, err = c.groups().ReadDirectory(ctx, request)
+	a.subject = ""
 	if err != nil {
 		return a, err
 	}
 	a.listGroups()
-	if err := a.refuseFailed(); err != nil {
-		return a, err
+	for _, step := range []func(context.Context) error{a.show, a.checkCommits, a.planSteps} {
+		if err := step(ctx); err != nil {
+			return a, err
+		}
 	}
-	if err := a.show(ctx); err != nil {
-		return a, err
+	if len(a.dir.Faults) > 0 && (!r.KeepGoing || r.DryRun) {
+		return a, a.dir.Faults
 	}
-	if err := a.checkCommits(ctx); err != nil {
-		return a, err
-	}
-	if err := a.planSteps(ctx); err != nil || r.DryRun {
-		return a, err
+	if r.DryRun {
+		return a, nil
 	}
 	return a, a.obtainConsent()
 }
 
+// Result returns what is known of the groups so far. It must not be called during Run.
+func (a *DirectoryChange) Result() ApplyResult { return a.result }
+
+// eachOnce is needed because a group is planned again before its rollout.
 func eachOnce(print func(line string)) func(line string) {
 	var printed sync.Map
 	return func(line string) {
@@ -167,55 +193,79 @@ func eachOnce(print func(line string)) func(line string) {
 	}
 }
 
+func (a *DirectoryChange) warnOf(group, line string) {
+	a.warn(line)
+	a.note(group, line, false)
+}
+
+func (a *DirectoryChange) note(group, line string, isPublic bool) {
+	if a.request.Ledger != nil {
+		a.request.Ledger.Note(group, strings.TrimPrefix(line, group+": "), isPublic)
+	}
+}
+
+// logOf is called before a group is read, so the warnings that follow are about that group too.
+func (a *DirectoryChange) logOf(group string) io.Writer {
+	a.subject = group
+	if a.request.Ledger == nil {
+		return a.request.Log
+	}
+	return io.MultiWriter(a.request.Log, notesOf{a, group})
+}
+
+// notesOf makes notes of what is written to it.
+type notesOf struct {
+	change *DirectoryChange
+	group  string
+}
+
+func (n notesOf) Write(text []byte) (int, error) {
+	for line := range strings.Lines(string(text)) {
+		n.change.note(n.group, strings.TrimSpace(strings.TrimPrefix(line, "warning:")), false)
+	}
+	return len(text), nil
+}
+
 func (a *DirectoryChange) sayf(format string, args ...any) {
 	a.client.Say(fmt.Sprintf(format, args...))
 }
 
-func (a *DirectoryChange) drafts() []catalog.Draft { return slices.Concat(a.dir.Steps...) }
+// drafts leaves out those that are refused.
+func (a *DirectoryChange) drafts() []catalog.Draft {
+	return slices.DeleteFunc(slices.Concat(a.dir.Steps...), func(d catalog.Draft) bool { return a.dir.Faults.Has(d.Group) })
+}
 
 func (a *DirectoryChange) listGroups() {
-	add := func(name string, revision int, outcome Outcome) {
-		a.result.Groups = append(a.result.Groups, GroupResult{Name: name, File: a.dir.Files[name], Revision: revision, Outcome: outcome})
-	}
 	groups := a.client.groups()
+	add := func(name string, r rollout.Revision, outcome Outcome) {
+		a.result.Groups = append(a.result.Groups, GroupResult{Name: name, File: a.dir.Files[name], Revision: r.Number, Digest: r.Digest, Outcome: outcome})
+	}
+	addAsTheyAre := func(names []string, outcome Outcome) {
+		for _, name := range names {
+			add(name, groups.InEffect(name), outcome)
+		}
+	}
 	for _, d := range a.drafts() {
 		if groups.ChangesOnlyOptions(d) {
 			d.Number--
 		}
-		add(d.Group, d.Number, Planned)
+		add(d.Group, d.Revision, Planned)
 	}
 	for _, d := range a.dir.Unchanged {
-		add(d.Group, groups.Groups[d.Group].Latest().Number, Unchanged)
+		add(d.Group, groups.Groups[d.Group].Latest(), Unchanged)
 	}
-	for _, name := range a.dir.Extra {
-		add(name, groups.InEffect(name).Number, Extra)
+	addAsTheyAre(a.dir.Extra, Extra)
+	addAsTheyAre(a.dir.Left, Left)
+	addAsTheyAre(a.dir.Overruled, Overruled)
+	for _, fault := range a.dir.Faults {
+		addAsTheyAre([]string{fault.Group}, Refused)
+		a.resultOf(fault.Group).Err = fault
 	}
 }
 
 func (a *DirectoryChange) resultOf(group string) *GroupResult {
 	at := slices.IndexFunc(a.result.Groups, func(g GroupResult) bool { return g.Name == group })
 	return &a.result.Groups[at]
-}
-
-// refuseFailed is for SkipsFailed: a directory that has failed changes nothing more.
-func (a *DirectoryChange) refuseFailed() error {
-	if a.request.KeepGoing {
-		return nil
-	}
-	state := a.client.groups().State()
-	for _, d := range a.dir.Unchanged {
-		if s := state.Status(d.Group); s.Halted() && s.Target.Number == a.resultOf(d.Group).Revision {
-			return a.fail(d.Group, fmt.Errorf("%s: %w", s.Summary(), s.Failure.Err()))
-		}
-	}
-	return nil
-}
-
-// fail records the failure of a group, and returns it with the group's name.
-func (a *DirectoryChange) fail(group string, err error) error {
-	result := a.resultOf(group)
-	result.Outcome, result.Err = Failed, err
-	return groupError(group, err)
 }
 
 // groupError names the group once. The errors of a rollout begin with it already.

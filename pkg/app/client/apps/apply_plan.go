@@ -9,10 +9,12 @@ import (
 
 	"github.com/corebox-os/corebox/pkg/app/client/catalog"
 	"github.com/corebox-os/corebox/pkg/app/client/plan"
+	"github.com/corebox-os/corebox/pkg/base/lists"
 	"github.com/corebox-os/corebox/pkg/control/rollout"
+	"github.com/corebox-os/corebox/pkg/model/project"
 )
 
-// This file shows the plan for a directory, and finds the consents that it needs.
+// This file shows the plan for a directory.
 
 // maxSummary is how many lines of a summary fit on a screen, beside those about the groups.
 const maxSummary = 16
@@ -23,7 +25,7 @@ func (a *DirectoryChange) show(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	risks := a.askForLosses(ctx, &effects)
+	risks := a.findLockouts(ctx, &effects)
 	lines := effects.Lines()
 	if left := len(lines) - maxSummary; left > 1 && !a.request.DryRun {
 		lines = append(lines[:maxSummary], fmt.Sprintf("and %d more, which --dry-run lists", left))
@@ -114,6 +116,10 @@ func (a *DirectoryChange) showOthers() {
 	for _, name := range quiet {
 		a.sayf("%s: unchanged", name)
 	}
+	for _, name := range slices.Sorted(maps.Keys(a.dir.Unseen)) {
+		a.sayf("%s: its files are valid; only an operator can compare it, because it takes variables from %s", name, rollout.Some(a.dir.Unseen[name]))
+		a.result.Differs = true
+	}
 	for _, name := range a.dir.Extra {
 		a.sayf("%s: not in the directory; --prune deletes it", name)
 	}
@@ -128,132 +134,75 @@ func (a *DirectoryChange) showOthers() {
 	}
 }
 
-// checkCommits needs consent for each group that the directory would take back to an older commit.
-func (a *DirectoryChange) checkCommits(ctx context.Context) error {
-	known := map[string]plan.Ancestry{a.request.Commit.ID: plan.Ancestor}
-	var older []catalog.Draft
-	ofDirectory := "" // how it goes back for a group that stays as it is
-	for _, d := range a.dir.Unchanged {
-		how, err := a.goingBack(ctx, d.Group, known, "")
-		if err != nil {
-			return err
-		}
-		if how != "" {
-			older, ofDirectory = append(older, d), how
-		}
-	}
-	var risks plan.NodeSentences // which joins the names of groups as it does those of nodes
+// planSteps shows the plan of each group. It refuses a group unless an earlier step may remove the cause.
+func (a *DirectoryChange) planSteps(ctx context.Context) error {
+	defer func() { a.subject = "" }()
+	var earlier []catalog.Draft
 	for _, d := range a.drafts() {
-		how, err := a.goingBack(ctx, d.Group, known, ofDirectory)
-		if err != nil {
+		a.subject = d.Group
+		if claim := a.client.groups().Claims[d.Group]; claim.ID != "" && a.request.Ledger != nil { // a plan would wait for hours
+			result := a.resultOf(d.Group)
+			result.Outcome, result.Err = Failed, errors.New(a.client.groups().DescribeClaim(d.Group))
+			continue
+		}
+		followsOthers := len(d.Together) > 0 || slices.ContainsFunc(earlier, func(other catalog.Draft) bool { return mayMeet(d, other) })
+		change, err := a.planDraft(ctx, a.client, d, followsOthers)
+		if err == nil {
+			err = a.client.Show(change)
+		}
+		switch {
+		case err == nil:
+			a.takePlan(change)
+		case ctx.Err() != nil, a.client.groups().Err() != nil:
 			return err
+		case followsOthers && len(d.Together) == 0:
+			a.warn(fmt.Sprintf("%v; it is planned again after the groups before it", groupError(d.Group, err)))
+		default:
+			a.dir.Faults = append(a.dir.Faults, a.dir.Refusal(d.Group, err))
+			result := a.resultOf(d.Group)
+			result.Outcome, result.Err = Refused, a.dir.Refusal(d.Group, err)
+			continue
 		}
-		if how != "" {
-			risks.Addf(d.Group, "this %s", how)
-			a.needed = append(a.needed, a.consentTo(d.Group, "this "+how, how))
-		}
-	}
-	a.client.sayEach("risk: ", risks.Lines())
-	if len(a.needed) > 0 { // with that consent, the whole directory goes back
-		return nil
-	}
-	for _, d := range older {
-		d.Declaration.Commit = Commit{} // the group keeps the later one
+		a.needConsentToStartEmpty(d.Group)
+		earlier = append(earlier, d)
 	}
 	return nil
 }
 
-// goingBack returns otherwise for a group that has no commit, which a later commit may have removed before the cluster ever had it.
-func (a *DirectoryChange) goingBack(ctx context.Context, group string, known map[string]plan.Ancestry, otherwise string) (string, error) {
-	applied, _, err := a.client.groups().Applied(ctx, group)
-	switch {
-	case err != nil, applied.Commit.ID == "":
-		return otherwise, err
-	case a.request.HidesCommit:
-		return fmt.Sprintf("replaces commit %.7s, and git cannot tell whether the directory is older", applied.Commit.ID), nil
-	case a.request.Commit.ID == "" && !applied.IsSuperseded:
-		return fmt.Sprintf("replaces commit %.7s by a directory that has no commit, and so may be older", applied.Commit.ID), nil
-	case a.request.Commit.ID == "", a.request.Ancestry == nil:
-		return "", nil
-	}
-	if _, isKnown := known[applied.Commit.ID]; !isKnown {
-		known[applied.Commit.ID], err = a.request.Ancestry(ctx, applied.Commit.ID)
-		if err != nil {
-			return "", fmt.Errorf("cannot compare the directory with commit %v: %w", applied.Commit, err)
-		}
-	}
-	return a.request.Commit.GoingBack(applied.Commit, known[applied.Commit.ID]), nil
+// mayMeet reports whether an earlier draft can change what the plan for a later one finds.
+func mayMeet(later, earlier catalog.Draft) bool {
+	return earlier.Selector.Overlaps(later.Selector) || slices.Contains(later.After, earlier.Group)
 }
 
-func (a *DirectoryChange) consentTo(group, text, summary string) MissingConsent {
-	return MissingConsent{ID: group + ": " + text, Group: group, File: a.dir.Files[group], Text: text, summary: summary}
-}
-
-// planSteps shows the plan of each group. It fails for a refusal that no earlier step can remove the cause of.
-func (a *DirectoryChange) planSteps(ctx context.Context) error {
-	var earlier []catalog.Draft
-	var refusals []error
-	for _, d := range a.drafts() {
-		followsOthers := len(d.Together) > 0 || slices.ContainsFunc(earlier, func(other catalog.Draft) bool {
-			return other.Selector.Overlaps(d.Selector) || slices.Contains(d.After, other.Group)
-		})
-		change, err := a.planDraft(ctx, d, followsOthers)
-		if err == nil {
-			err = a.client.Show(change)
-			a.needed = append(a.needed, a.consentsOf(change)...)
-		}
-		switch {
-		case err == nil && len(earlier) == 0:
-			a.first = change
-		case err == nil:
-		case ctx.Err() != nil, a.client.groups().Err() != nil:
-			return err
-		case followsOthers && len(d.Together) == 0:
-			a.client.Warn(fmt.Sprintf("%v; it is planned again after the groups before it", groupError(d.Group, err)))
-		case !a.request.KeepGoing:
-			_ = a.fail(d.Group, err) // the refusal has its file too
-			return a.dir.Refusal(d.Group, err)
-		case a.request.DryRun:
-			refusals = append(refusals, a.fail(d.Group, err))
-		}
-		earlier = append(earlier, d)
+func (a *DirectoryChange) takePlan(change *Change) {
+	group := change.Application
+	a.plans[group] = change
+	for _, risk := range a.consentsOf(change) {
+		a.need(risk)
 	}
-	return errors.Join(refusals...)
+	for _, line := range change.NoteTexts(a.client.Words) {
+		a.note(group, line, true)
+	}
 }
 
-func (a *DirectoryChange) planDraft(ctx context.Context, d catalog.Draft, followsOthers bool) (*Change, error) {
-	r := a.request
-	handsOver := slices.ContainsFunc(a.drafts(), func(other catalog.Draft) bool { return slices.Contains(other.After, d.Group) })
-	a.client.reader().Declare(d)
-	return a.client.Plan(ctx, plan.Intent{
+func (a *DirectoryChange) planDraft(ctx context.Context, c *Client, d catalog.Draft, followsOthers bool) (*Change, error) {
+	r, all := a.request, slices.Concat(a.dir.Steps...)
+	handsOver := slices.ContainsFunc(all, func(other catalog.Draft) bool { return slices.Contains(other.After, d.Group) })
+	c.reader().Declare(d)
+	change, err := c.Plan(ctx, plan.Intent{
 		Verb: plan.Apply, Application: d.Group, Overrides: d.Consents, FollowsOthers: followsOthers,
 		DryRun: r.DryRun, NoBackup: r.NoBackup, NoWait: r.NoWait && !handsOver,
 	})
-}
-
-func (a *DirectoryChange) consentsOf(change *Change) (all []MissingConsent) {
-	name := change.Application
-	for _, risk := range change.Needing(change.facts.Intent) {
-		all = append(all, a.consentTo(name, risk.Text(a.client.Words, name), plan.Summarize([]plan.Risk{risk}, name)))
+	if err != nil {
+		return nil, err
 	}
-	return all
-}
-
-// notAgreed returns those of some consents that the request does not give.
-func (a *DirectoryChange) notAgreed(consents []MissingConsent) []MissingConsent {
-	return slices.DeleteFunc(slices.Clone(consents), func(c MissingConsent) bool {
-		return a.request.Yes || slices.Contains(a.request.Agreed, c.ID)
-	})
-}
-
-// obtainConsent asks once for the whole directory.
-func (a *DirectoryChange) obtainConsent() error {
-	missing := a.notAgreed(slices.Concat(a.needed, a.lockouts))
-	switch {
-	case len(missing) == 0:
-		return nil
-	case a.client.Ask == nil:
-		return &ConsentError{missing}
+	for at, risk := range change.Risks {
+		takes := func(other catalog.Draft) bool {
+			return slices.ContainsFunc(other.Routes, func(route project.Route) bool { return route.Host == risk.Object })
+		}
+		if taker, isTaken := lists.Find(all, takes); isTaken && risk.Kind == plan.DomainGoes {
+			change.Risks[at].Detail = taker.Group
+		}
 	}
-	return plan.Consent{Asks: true}.Obtain(a.client.Ask)
+	return change, nil
 }

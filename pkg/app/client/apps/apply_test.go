@@ -135,9 +135,6 @@ func TestADirectoryChangesWhatItsGroupsShare(t *testing.T) {
 	a = c.apply(broken, ApplyRequest{})
 	require.Equal(t, "a 3 failed, b 3 failed", a.outcomes())
 	require.Equal(t, 2, c.statusOf("a").Goal().Number)
-	a = c.apply(broken, ApplyRequest{SkipsFailed: true})
-	require.ErrorContains(t, a.err, "the config is broken")
-	require.Equal(t, 3, c.history("a").Latest().Number)
 
 	moved := directory{"a.bu": butane("", "/etc/shared", "two", "/etc/b", "b"), "b.bu": butane("", "/etc/other", "")}
 	a = c.mustApply(moved, ApplyRequest{DryRun: true}, "a 4 planned, b 4 planned")
@@ -257,7 +254,7 @@ func TestAnOlderCommitNeedsConsent(t *testing.T) {
 	require.ErrorContains(t, missing, "goes back from commit 3 to the earlier commit 1; if that is what you want, add --yes")
 	require.Equal(t, "b.bu", missing.Missing[0].File)
 	agreed := at(1)
-	agreed.Agreed = []string{missing.Missing[0].ID}
+	agreed.Yes = true
 	c.mustApply(first, agreed, "b 3 rolled out, a 1 unchanged")
 
 	history, err := c.nodectl().History(t.Context(), "b")
@@ -456,4 +453,43 @@ func TestAFilesHoldReplacesOnlyThatOfAFile(t *testing.T) {
 	require.Equal(t, "n2", set(`hold: ""`, nil), "the file's earlier hold of that node has ended")
 	require.Equal(t, "n1,n2", set("hold: n1", nil))
 	c.mustApply(directory{"a.bu": butane("", "/etc/a", "")}, ApplyRequest{Prune: true, Yes: true}, "a 1 rolled out")
+}
+
+func TestAllFaultsAreNamedAtOnceAndKeepGoingPassesThem(t *testing.T) {
+	c := newCluster(t)
+	files := directory{"a.bu": butane("", "relative", ""), "b.bu": butane("", "/etc/b", ""), "c.bu": butane("paralel: 2", "/etc/c", "")}
+	a := c.apply(files, ApplyRequest{})
+	require.Regexp(t, `(?s)group a: a.bu:6.*group c: .*c.bu:1`, a.err)
+	require.Empty(t, c.histories())
+	a = c.apply(files, ApplyRequest{KeepGoing: true})
+	require.Error(t, a.err)
+	require.Equal(t, "b 1 rolled out, a 0 refused, c 0 refused", a.outcomes())
+}
+
+func TestADirectoryWithTooManyGroupsStoresNone(t *testing.T) {
+	c, files := newCluster(t), directory{}
+	for at := range rollout.MaxGroups + 1 {
+		files[fmt.Sprint("g", at, ".bu")] = butane("", fmt.Sprint("/etc/g", at), "")
+	}
+	require.ErrorContains(t, c.apply(files, ApplyRequest{KeepGoing: true}).err, "would have 257 groups, and may have 256")
+	require.Empty(t, c.histories())
+}
+
+func TestARenamedApplicationDoesNotStartEmptyUnasked(t *testing.T) {
+	c := newCluster(t)
+	const wiki = `{"services": {}, "DataNode": "n1", "File": {"DB": "1", "Web": "1", "Volume": "data", "Repository": "s3:one", "Domain": "a.test"}}`
+	c.mustApply(directory{"wiki.yaml": wiki}, ApplyRequest{Yes: true}, "wiki 1 rolled out")
+	a := c.apply(directory{"handbook.yaml": wiki}, ApplyRequest{Prune: true, KeepGoing: true})
+	require.Equal(t, "wiki 2 unconsented, handbook 1 unconsented", a.outcomes(), a.output)
+	require.Contains(t, a.output, "risk: handbook: it starts empty, without the data of wiki")
+	require.NotContains(t, a.output, "no longer be served")
+}
+
+func TestAProjectKeepsItsGroup(t *testing.T) {
+	c := newCluster(t)
+	named := func(name string) string { return `{"services": {}, "Name": "` + name + `", "File": {"Web": "1"}}` }
+	c.mustApply(directory{"a.yaml": named("blog"), "b.yaml": named("")}, ApplyRequest{}, "b 1 rolled out, blog 1 rolled out")
+	c.mustApply(directory{"a.yaml": named("other"), "b.yaml": named("third")}, ApplyRequest{Prune: true}, "b 1 unchanged, blog 1 unchanged")
+	c.mustApply(directory{"moved.yaml": named("blog"), "b.yaml": named("")}, ApplyRequest{Prune: true}, "b 1 unchanged, blog 1 unchanged")
+	require.ErrorContains(t, c.apply(directory{"copy.yaml": named("b"), "b.yaml": named("")}, ApplyRequest{}).err, "give one project another name")
 }

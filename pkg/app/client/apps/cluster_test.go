@@ -389,7 +389,7 @@ func (c *cluster) do(cmd command) (o outcome) {
 	}
 	if cmd.file != nil {
 		cmd.Source = Source{Files: []string{filepath.Join(c.t.TempDir(), "compose.yaml")}, Log: io.Discard}
-		require.NoError(c.t, os.WriteFile(cmd.Source.Files[0], encode(source{*cmd.file, c.dataNode}), 0o600))
+		require.NoError(c.t, os.WriteFile(cmd.Source.Files[0], encode(source{File: *cmd.file, DataNode: c.dataNode}), 0o600))
 	}
 	if cmd.Verb == plan.Rotate || cmd.Verb == plan.RemoveNode {
 		c.around(ctx, client, cmd, &o)

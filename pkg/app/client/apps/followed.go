@@ -23,12 +23,12 @@ func (c *Client) warnOfFollowed(change *Change) {
 	}
 }
 
-// ignoredSecrets names the secrets whose variables a followed project loses, if a person deploys it from files.
+// ignoredSecrets names the secrets whose variables a followed project loses, if a command that does not read them deploys it from files.
 func (c *Client) ignoredSecrets(ctx context.Context, found *facts.Change) ([]string, error) {
 	i := found.Intent
-	isFromFiles := i.Verb == plan.Apply || i.Verb == plan.Deploy && len(i.Source.Files) > 0
+	isFromFiles := i.Verb == plan.Apply && c.groups().IsDeployer() || i.Verb == plan.Deploy && len(i.Source.Files) > 0
 	changesProject := len(found.Wanted.Services) > 0 && found.Wanted.Revision.Digest != found.Now.Revision.Digest
-	if !isFromFiles || !changesProject || gitsource.IsCommitAuthor(c.Author) {
+	if !isFromFiles || !changesProject {
 		return nil, nil
 	}
 	return c.groups().FollowedSecrets(ctx, i.Application)

@@ -142,17 +142,13 @@ func TestADeployByHandNeedsConsentToIgnoreTheSecretsOfACommit(t *testing.T) {
 	c := followingBlog(t)
 	const refusal = "ignores the variables in the cluster's secrets (blog.env)"
 	c.mustApply(blogWith("1"), at(1), "blog 1 unchanged")
-	require.ErrorContains(t, c.apply(blogWith("2"), at(2)).err, refusal)
-	_, err := c.propose("commit 2", c, blogWith("2"), at(2))
-	require.NoError(t, err)
+	_, err := c.propose("dana", c, blogWith("2"), at(2))
+	require.NoError(t, err, "apply reads them too")
 
 	file := filepath.Join(t.TempDir(), "compose.yaml")
 	require.NoError(t, os.WriteFile(file, []byte(blogWith("2")["blog.yaml"]), 0o600))
 	_, err = c.nodectl().Propose(t.Context(), plan.Intent{Verb: plan.Deploy, Application: "blog", Source: Source{Files: []string{file}, Log: io.Discard}})
 	require.ErrorContains(t, err, refusal)
-
-	c.delete(layout.SecretIndex + "blog.env")
-	c.mustApply(blogWith("2"), at(2), "blog 2 rolled out")
 }
 
 // losing has each node report some losses, if it is asked about exactly some groups.
@@ -173,7 +169,7 @@ func (l losing) Call(ctx context.Context, n registry.Node, r nodeapi.Request, ea
 	return each(encode(l.lost))
 }
 
-func TestACommitNeedsConsentToLockTheAdministratorsOut(t *testing.T) {
+func TestADirectoryNeedsConsentToLockTheAdministratorsOut(t *testing.T) {
 	c := newCluster(t)
 	c.mustApply(directory{"a.bu": butane("", "/etc/a", "1"), "gone.bu": butane("", "/etc/gone", "1")}, at(1), "a 1 rolled out, gone 1 rolled out")
 	next := directory{"a.bu": butane("", "/etc/a", "2")}
@@ -186,15 +182,13 @@ func TestACommitNeedsConsentToLockTheAdministratorsOut(t *testing.T) {
 	nodes.lost.AdminKeys, nodes.lost.Sources = []string{"SHA256:ann"}, []string{"10.0.0.0/8"}
 	nodes.lost.Ports, nodes.lost.SourcesLeft = []uint16{22}, []string{"10.0.0.7/32"}
 	output, err = c.propose("dana", nodes, next, at(2))
-	require.NoError(t, err)
 	require.Contains(t, output, "this takes sshd off port 22")
 	require.Contains(t, output, "this closes SSH to some or all of 10.0.0.0/8, and leaves it open to only 10.0.0.7/32")
-	_, err = c.propose("commit 2", nodes, next, at(2))
 	var missing *ConsentError
 	require.ErrorAs(t, err, &missing)
-	require.Len(t, missing.Missing, 3)
+	require.Len(t, missing.Missing, 6, "only both groups together do that")
 	agreed := at(2)
-	agreed.Agreed = []string{missing.Missing[0].ID, missing.Missing[1].ID, missing.Missing[2].ID}
+	agreed.Yes = true
 	_, err = c.propose("commit 2", nodes, next, agreed)
 	require.NoError(t, err)
 }

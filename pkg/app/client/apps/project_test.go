@@ -54,6 +54,7 @@ type file struct {
 type source struct {
 	File     file
 	DataNode string
+	Name     string
 }
 
 func firstFile() file {
@@ -94,6 +95,7 @@ func load() error {
 	if err := json.Unmarshal(text, &written); err != nil {
 		return err
 	}
+	loaded.Identity = project.Identity{Name: written.Name, IsNamed: written.Name != ""}
 	f := written.File
 	if f.DB == "" { // so it has no data
 		add(f.web(request.Group))

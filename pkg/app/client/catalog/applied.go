@@ -16,6 +16,8 @@ type Declaration struct {
 	Commit plan.Commit `json:"commit,omitzero"`
 	// Origin names the directory. Only the same directory may prune the group.
 	Origin string `json:"origin,omitempty"`
+	// File is the group's config in that directory.
+	File string `json:"file,omitempty"`
 }
 
 // Applied is the record of a group that was made or taken over from a directory, or whose file holds nodes back. It outlasts
@@ -112,7 +114,7 @@ func without(nodes, others []string) []string {
 }
 
 func (a Applied) after(d Declaration, number int, history []rollout.Revision) Applied {
-	a.Origin, a.IsDisowned = d.Origin, false
+	a.Origin, a.File, a.IsDisowned = d.Origin, d.File, false
 	if d.Commit.ID == "" {
 		if history != nil && a.Commit.ID != "" {
 			a.IsSuperseded = true
@@ -143,10 +145,12 @@ func (w Writer) MarkApplied(ctx context.Context, c *Catalog, unchanged []Draft) 
 		}
 		all = append(all, ops...)
 	}
-	if len(all) == 0 {
-		return nil
+	for some := range slices.Chunk(all, maxOps) {
+		if err := w.commit(ctx, "record the commit", nil, some...); err != nil {
+			return err
+		}
 	}
-	return w.commit(ctx, "record the commit", nil, all...)
+	return nil
 }
 
 // RestoreApplied stores the record that a lost cluster has had of a group, unless the group has one.

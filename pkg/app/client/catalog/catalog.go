@@ -6,6 +6,7 @@ package catalog
 import (
 	"context"
 	"fmt"
+	"maps"
 	"slices"
 	"time"
 
@@ -45,6 +46,7 @@ type Catalog struct {
 	applets  []string
 	projects map[string]*definitions // by group
 	pairs    pairs
+	secrets  []string // their names, if a directory has read them for all its groups
 }
 
 // Open reads the groups. Configs are checked against an image with these applets.
@@ -73,6 +75,16 @@ func (c *Catalog) Fork() *Catalog {
 	fork := *c
 	fork.store, fork.projects, fork.pairs = newMemo(c.store.KV), map[string]*definitions{}, pairs{}
 	return &fork
+}
+
+// ForkWith is Fork for the goroutine that rolls a draft of a group out. c must not use that group's definitions meanwhile.
+func (c *Catalog) ForkWith(group string) *Catalog {
+	fork := c.Fork()
+	fork.store.values, fork.secrets = maps.Clone(c.store.values), nil
+	own := *c.definitions(group)
+	own.store, own.inherit, own.fresh = fork.store, fork.definitions(group).inherit, maps.Clone(own.fresh)
+	*fork.definitions(group) = own
+	return fork
 }
 
 // A Draft is a revision that is not stored yet.
@@ -108,6 +120,9 @@ type Draft struct {
 	follows  rollout.Revision   // the latest when it was drafted, whose options may change in place
 	// heldByFile has the nodes that only its file holds back. It is nil if no file has said which.
 	heldByFile *[]string
+	content    string   // see contentOf; a project has it only if it was read offline
+	unknown    []string // see project.Loaded
+	treatment  Treatment
 }
 
 // isConfig reports whether a placed draft is a config for nodes.

@@ -12,32 +12,43 @@ import (
 	"github.com/corebox-os/corebox/pkg/model/project"
 )
 
-// addCheckout gives a project in a followed repository the variables that are not in Git. root is "" for any other project.
-func (c *Catalog) addCheckout(ctx context.Context, request *project.LoadRequest, root string) error {
-	if root == "" {
+// addCheckout gives a project in a directory of configs the variables that are not in its files.
+func (c *Catalog) addCheckout(ctx context.Context, request *project.LoadRequest, s source) error {
+	switch {
+	case s.isBlind:
+		request.Checkout = &project.Checkout{IsBlind: true}
+		return nil
+	case !s.isInDirectory, c.IsDeployer(): // who can read no secret
 		return nil
 	}
 	secrets, err := c.secretsOfVariables(ctx, request.Group)
 	if err != nil {
 		return fmt.Errorf("cannot read the secrets with its variables: %w", err)
 	}
+	request.Checkout = &project.Checkout{Root: s.Checkout, Secrets: secrets}
+	if _, isFollowed := c.Followed.Groups[request.Group]; !isFollowed && s.Checkout == "" { // or no variable could ever be removed
+		return nil
+	}
 	last, err := c.inputsAt(ctx, request.Group, c.lastDeployed(request.Group))
 	if err != nil {
 		return fmt.Errorf("cannot read the variables of its last deploy: %w", err)
 	}
-	byHand := last.LastByHand()
-	request.Checkout = &project.Checkout{Root: root, Secrets: secrets, ByHand: byHand}
-	request.Profiles = byHand.Profiles
+	request.Checkout.ByHand = last.LastByHand()
+	request.Profiles = request.Checkout.ByHand.Profiles
 	return nil
 }
 
 func (c *Catalog) secretsOfVariables(ctx context.Context, group string) (map[string][]byte, error) {
-	secrets := keys.Secrets.Below(project.VariablesSecret(group, ""))
+	prefix := project.VariablesSecret(group, "")
+	values := map[string][]byte{}
+	if c.secrets != nil && !slices.ContainsFunc(c.secrets, func(name string) bool { return strings.HasPrefix(name, prefix) }) {
+		return values, nil
+	}
+	secrets := keys.Secrets.Below(prefix)
 	entries, _, err := secrets.Entries(ctx, c.store)
 	if err != nil {
 		return nil, err
 	}
-	values := map[string][]byte{}
 	for _, e := range entries {
 		if e.IsDamaged {
 			return nil, fmt.Errorf("%s is damaged", secrets.At(e.Name))

@@ -3,7 +3,6 @@ package catalog
 import (
 	"cmp"
 	"context"
-	"errors"
 	"fmt"
 	"io"
 	"maps"
@@ -22,23 +21,22 @@ import (
 // A DirectoryRequest says how to read a directory of configs.
 type DirectoryRequest struct {
 	Dir string
-	Log io.Writer // for the problems of the configs, and the output of builds
+	// Checkout is that of plan.Source.
+	Checkout string
+	// Log returns where the problems of a group's config and the output of its builds go. It gets "" for the whole directory.
+	Log func(group string) io.Writer
 	// Commit and Origin are recorded with each group.
 	Commit plan.Commit
 	Origin string
-	// Source, if set, completes what a group is read from.
-	Source func(ctx context.Context, group string, found plan.Source) (plan.Source, error)
 	// Overrides are by group.
 	Overrides map[string]project.Consents
 	// Prune deletes the groups that the directory has had and now lacks. Those are the groups of its Origin or, unless that is nil, PruneOnly.
 	Prune     bool
 	PruneOnly []string
-	// SkipsFailed takes a config for unchanged although its last rollout has failed.
-	SkipsFailed bool
-}
-
-func (r DirectoryRequest) declaration() *Declaration {
-	return &Declaration{Commit: r.Commit, Origin: r.Origin}
+	// Treat, if set, chooses what may be done to each group that can be read.
+	Treat func(Wanted) Treatment
+	// IsPreview says that nothing will be stored.
+	IsPreview bool
 }
 
 func (r DirectoryRequest) hasHad(group string, a Applied) bool {
@@ -48,105 +46,161 @@ func (r DirectoryRequest) hasHad(group string, a Applied) bool {
 	return a.Origin == r.Origin
 }
 
-// A Directory is what a directory of configs asks for.
+// fileOf returns a path from the directory.
+func (r DirectoryRequest) fileOf(path string) string {
+	dir, _ := filepath.Abs(r.Dir) // without a working directory, nothing was read
+	path, _ = filepath.Abs(path)
+	relative, _ := filepath.Rel(dir, path)
+	return filepath.ToSlash(cmp.Or(relative, path))
+}
+
+// A Directory is what a directory of configs asks for. Each of its groups is in one of the first six fields.
 type Directory struct {
 	// Steps are the drafts that differ from the store, or whose last rollout has failed, in the order of their rollouts.
 	// A step has one draft, or the configs that can only change together.
 	Steps     [][]Draft
 	Unchanged []Draft
+	Faults    ConfigErrors
+	// Left and Overruled name the groups that stay as they are because of their Treatment.
+	Left, Overruled []string
+	// Unseen has the projects that a deployer cannot compare, with the secrets that it cannot read.
+	Unseen map[string][]string
+
 	// Files has the path of each group's config, relative to the directory.
 	Files map[string]string
+	// Formers has the applications of which a new one may be the renamed successor.
+	Formers map[string][]string
 	// Extra names the groups that Prune would delete, and Foreign those that it leaves to the commands that have made them.
 	Extra, Foreign []string
 	// OfOthers has the groups of other directories, by their origin.
 	OfOthers map[string][]string
+
+	request DirectoryRequest
 }
 
-// A ConfigError is the reason why a group of a directory is refused.
-type ConfigError struct {
-	Group string // empty if the whole directory is refused
-	File  string // relative to the directory
-	Line  int    // 0 if it is not known
-	Err   error
+func (all *Directory) refuse(group string, err error) {
+	all.Faults = append(all.Faults, all.Refusal(group, err))
 }
 
-func (e *ConfigError) Error() string {
-	if e.Group == "" {
-		return e.Err.Error()
-	}
-	return fmt.Sprintf("group %s: %v", e.Group, e.Err)
-}
-
-func (e *ConfigError) Unwrap() error { return e.Err }
-
-// Refusal returns an error with the place of its cause.
-func (all Directory) Refusal(group string, err error) *ConfigError {
-	e := &ConfigError{Group: group, File: all.Files[group], Err: err}
-	if refused, isRefused := errors.AsType[refusedError](err); isRefused {
-		refused.first.File = e.File
-		e.Line, e.Err = refused.first.Line, fmt.Errorf("%v; %w", refused.first, err)
-	}
-	if options, isOfOptions := errors.AsType[optionsError](err); isOfOptions {
-		e.Line = options.line
-	}
-	return e
+func (all *Directory) declaration(group string) *Declaration {
+	return &Declaration{Commit: all.request.Commit, Origin: all.request.Origin, File: all.Files[group]}
 }
 
 // ReadDirectory drafts a group from each config in a directory, and checks them as the state that they leave together.
 // The options that a config lacks have their defaults, so the result does not depend on earlier revisions. Only holds stay.
-func (c *Catalog) ReadDirectory(ctx context.Context, r DirectoryRequest) (all Directory, err error) {
-	if err := printProblems(r.Log, nearMisses(r.Dir)); err != nil {
+// It fails only if the store does, or for a fault of the whole directory.
+func (c *Catalog) ReadDirectory(ctx context.Context, r DirectoryRequest) (Directory, error) {
+	all := Directory{request: r, Files: map[string]string{}, Formers: map[string][]string{}, OfOthers: map[string][]string{}, Unseen: map[string][]string{}}
+	if err := printProblems(r.Log(""), nearMisses(r.Dir)); err != nil {
 		return all, err
 	}
-	configs, ignored, err := listConfigs(r.Dir)
+	listed, err := listConfigs(r.Dir)
 	if err != nil {
 		return all, &ConfigError{File: ".", Err: err}
-	}
-	all.Files = relativeTo(r.Dir, configs)
-	for name := range r.Overrides {
-		if configs[name] == "" {
-			return all, cli.Usagef("the directory has no group %q", name)
-		}
 	}
 	if err := c.readApplied(ctx); err != nil {
 		return all, err
 	}
-	var wanted []Draft
-	for _, name := range slices.Sorted(maps.Keys(configs)) {
-		d, err := c.readDeclared(ctx, r, name, configs[name])
-		if err != nil {
-			return all, cmp.Or(c.Err(), error(all.Refusal(name, err)))
+	c.secrets = c.secretNames(ctx)
+	c.nameProjects(ctx, r, listed)
+	for name, path := range listed.configs {
+		all.Files[name] = r.fileOf(path)
+	}
+	for name := range r.Overrides {
+		if all.Files[name] == "" {
+			return all, cli.Usagef("the directory has no group %q", name)
 		}
-		wanted = append(wanted, d)
 	}
-	if err := c.checkAmong(all, wanted); err != nil {
+	c.checkCount(listed)
+	wanted := c.checkAmong(&all, c.readEach(ctx, &all, listed))
+	deletions := c.findExtra(ctx, &all, listed.ignored)
+	c.findFormers(ctx, &all, wanted, deletions)
+	if err := c.warnAmong(ctx, r, wanted, deletions); err != nil {
 		return all, err
 	}
-	deletions, err := c.findExtra(ctx, r, &all, ignored)
-	if err != nil {
-		return all, err
-	}
-	if err := c.warnAmong(ctx, r.Log, wanted, deletions); err != nil {
-		return all, err
-	}
-	all.Steps, all.Unchanged, err = c.arrange(ctx, slices.Concat(wanted, deletions), r.SkipsFailed)
-	if err != nil {
+	if err := c.arrange(ctx, &all, slices.Concat(wanted, deletions)); err != nil {
 		return all, err
 	}
 	for _, d := range slices.Concat(all.Steps...) {
 		if err := c.Check(ctx, d); err != nil {
-			return all, cmp.Or(c.Err(), error(all.Refusal(d.Group, err)))
+			all.refuse(d.Group, err)
 		}
 	}
-	return all, nil
+	return all, cmp.Or(c.Err(), ctx.Err())
 }
 
-func relativeTo(dir string, paths map[string]string) map[string]string {
-	relative := map[string]string{}
-	for name, path := range paths {
-		relative[name], _ = filepath.Rel(dir, path) // listConfigs has joined them
+// checkCount refuses all new groups if the cluster cannot have them all.
+func (c *Catalog) checkCount(l listing) {
+	exists := func(name string) bool { return c.Groups[name].Latest().Digest != "" }
+	added := slices.DeleteFunc(slices.Collect(maps.Keys(l.configs)), exists)
+	total := len(added) + lists.Count(slices.Collect(maps.Keys(c.Groups)), exists)
+	if total <= rollout.MaxGroups {
+		return
 	}
-	return relative
+	for _, name := range added {
+		l.faults[name] = fmt.Errorf("the cluster would have %d groups, and may have %d", total, rollout.MaxGroups)
+	}
+}
+
+// readEach returns the drafts, sorted by name. The other groups go to the fields of the Directory.
+func (c *Catalog) readEach(ctx context.Context, all *Directory, l listing) (wanted []Draft) {
+	for _, name := range slices.Sorted(maps.Keys(l.configs)) {
+		if err := cmp.Or(l.faults[name], c.Err(), ctx.Err()); err != nil {
+			all.refuse(name, err)
+			continue
+		}
+		s := source{Source: plan.Source{Files: []string{l.configs[name]}, Log: all.request.Log(name), Checkout: all.request.Checkout}, isInDirectory: true}
+		if c.isUnseen(ctx, all, name, s) {
+			continue
+		}
+		d, err := c.treat(ctx, all.request, name, s)
+		isDormantProject := d.treatment.isDormant() && len(d.Services) > 0
+		if err == nil && !isDormantProject {
+			d, err = c.readDeclared(ctx, all, name, s, d.treatment)
+		}
+		switch {
+		case err != nil:
+			all.refuse(name, err)
+		case isDormantProject:
+			all.keep(d)
+		case d.treatment == Compare && !c.hasConfigOfLatest(d):
+			all.Overruled = append(all.Overruled, name)
+		default:
+			wanted = append(wanted, d)
+		}
+	}
+	return wanted
+}
+
+// keep notes a group that gets no revision.
+func (all *Directory) keep(d Draft) {
+	if d.treatment == Leave {
+		all.Left = append(all.Left, d.Group)
+		return
+	}
+	d.Declaration = all.declaration(d.Group)
+	all.Unchanged = append(all.Unchanged, d)
+}
+
+// isUnseen reports whether a deployer previews a project whose variables it cannot read. It then only checks the files.
+func (c *Catalog) isUnseen(ctx context.Context, all *Directory, name string, s source) bool {
+	if !all.request.IsPreview || !c.IsDeployer() || len(composeFilesAt(s.Files[0])) == 0 {
+		return false
+	}
+	secrets, err := c.FollowedSecrets(ctx, name)
+	if err == nil && len(secrets) == 0 {
+		return false
+	}
+	if err == nil {
+		s.isOffline, s.isBlind = true, true
+		_, _, err = c.read(ctx, name, s)
+	}
+	if err != nil {
+		all.refuse(name, err)
+	} else {
+		all.Unseen[name] = secrets
+	}
+	return true
 }
 
 // readApplied gets the records of all groups in one request.
@@ -155,22 +209,18 @@ func (c *Catalog) readApplied(ctx context.Context) error {
 	return c.store.getEach(ctx, wanted...)
 }
 
-func (c *Catalog) readDeclared(ctx context.Context, r DirectoryRequest, name, path string) (d Draft, err error) {
-	s := plan.Source{Files: []string{path}, Log: r.Log}
-	if r.Source != nil {
-		s, err = r.Source(ctx, name, s)
-		if err != nil {
-			return d, err
-		}
+func (c *Catalog) readDeclared(ctx context.Context, all *Directory, name string, s source, t Treatment) (Draft, error) {
+	if t != Roll {
+		s.imagesOf = name
 	}
-	d, options, err := c.read(ctx, name, source{Source: s})
+	d, options, err := c.read(ctx, name, s)
 	if err != nil {
 		return d, err
 	}
 	if options.Selector == nil && len(d.Selector) > 0 {
-		return d, fmt.Errorf("%s has no selector, so the group would spread from %q to all nodes; give it one in x-corebox, or \"\" for all", path, d.Selector)
+		return d, fmt.Errorf("%s has no selector, so the group would spread from %q to all nodes; give it one in x-corebox, or \"\" for all", s.Files[0], d.Selector)
 	}
-	d.Consents, d.Declaration = r.Overrides[name], r.declaration()
+	d.Consents, d.Declaration, d.treatment = all.request.Overrides[name], all.declaration(name), t
 	held := d.Strategy.Hold
 	d.resetOptions()
 	d.Strategy.Hold = held
@@ -182,9 +232,8 @@ func (c *Catalog) readDeclared(ctx context.Context, r DirectoryRequest, name, pa
 }
 
 // findExtra notes the groups that the directory lacks, and returns the deletions that are asked for.
-func (c *Catalog) findExtra(ctx context.Context, r DirectoryRequest, all *Directory, ignored map[string]string) (deletions []Draft, err error) {
-	state := c.State()
-	all.OfOthers = map[string][]string{}
+func (c *Catalog) findExtra(ctx context.Context, all *Directory, ignored map[string]string) (deletions []Draft) {
+	state, r := c.State(), all.request
 	for _, name := range slices.Compact(slices.Sorted(slices.Values(slices.AppendSeq(state.Names(), maps.Keys(c.Groups))))) {
 		isOrphaned := state.Status(name).Phase == rollout.Orphaned
 		exists := c.InEffect(name).Digest != "" || isOrphaned
@@ -192,31 +241,40 @@ func (c *Catalog) findExtra(ctx context.Context, r DirectoryRequest, all *Direct
 		if !exists || !allowed || all.Files[name] != "" || name == project.ProxyGroup {
 			continue
 		}
-		applied, isOwned, err := c.Applied(ctx, name)
-		if err != nil {
-			return nil, err
-		}
+		applied, isOwned, _ := c.Applied(ctx, name) // Err has a failure of the store
 		switch {
 		case !isOwned, isOrphaned:
 			all.Foreign = append(all.Foreign, name)
 		case !r.hasHad(name, applied):
 			all.OfOthers[applied.Origin] = append(all.OfOthers[applied.Origin], name)
 		case ignored[name] != "": // pruning would take a slip for a deletion
-			err := fmt.Errorf("%s has the name of a group, but is no config; rename or remove it", ignored[name])
-			return nil, &ConfigError{Group: name, File: filepath.Base(ignored[name]), Err: err}
+			all.Files[name] = r.fileOf(ignored[name])
+			all.refuse(name, fmt.Errorf("%s has the name of a group, but is no config; rename or remove it", ignored[name]))
 		case r.Prune:
-			d := c.Draft(name, nil)
-			d.Declaration = r.declaration()
-			deletions = append(deletions, d)
+			deletions = append(deletions, c.deletionIn(all, name)...)
 		default:
 			all.Extra = append(all.Extra, name)
 		}
 	}
-	return deletions, nil
+	return deletions
+}
+
+// deletionIn returns no draft if a person has changed the group since its deletion was wanted.
+func (c *Catalog) deletionIn(all *Directory, name string) []Draft {
+	d := c.Draft(name, nil)
+	d.Declaration = all.declaration(name)
+	if all.request.Treat != nil {
+		d.treatment = all.request.Treat(Wanted{Group: name, Content: deletedContent, History: c.Groups[name]})
+	}
+	if d.treatment == Compare {
+		all.Overruled = append(all.Overruled, name)
+		return nil
+	}
+	return []Draft{d}
 }
 
 // warnAmong prints the warnings that hold once the cluster has the wanted configs.
-func (c *Catalog) warnAmong(ctx context.Context, log io.Writer, wanted, deletions []Draft) error {
+func (c *Catalog) warnAmong(ctx context.Context, r DirectoryRequest, wanted, deletions []Draft) error {
 	if !slices.ContainsFunc(wanted, func(d Draft) bool { return len(d.warnings) > 0 }) {
 		return nil
 	}
@@ -225,24 +283,25 @@ func (c *Catalog) warnAmong(ctx context.Context, log io.Writer, wanted, deletion
 		return slices.ContainsFunc(declared, func(d Draft) bool { return d.Group == old.Group })
 	})
 	for _, d := range wanted {
-		if err := printProblems(log, c.warningsBeside(d, slices.Concat(wanted, staying))); err != nil {
+		if err := printProblems(r.Log(d.Group), c.warningsBeside(d, slices.Concat(wanted, staying))); err != nil {
 			return err
 		}
 	}
 	return nil
 }
 
-// checkAmong compares the wanted groups with each other. Two that the cluster has already have passed that.
-func (c *Catalog) checkAmong(all Directory, wanted []Draft) error {
-	changed := slices.DeleteFunc(slices.Clone(wanted), c.isInEffect)
-	earlier := slices.DeleteFunc(slices.Clone(wanted), func(d Draft) bool { return !c.isInEffect(d) })
-	for _, d := range changed {
+// checkAmong compares the wanted groups with each other, and returns those that pass. Two that the cluster has already have passed before.
+func (c *Catalog) checkAmong(all *Directory, wanted []Draft) []Draft {
+	hasPassed := func(d Draft) bool { return c.isInEffect(d) || d.treatment.isDormant() }
+	earlier := lists.Filter(wanted, hasPassed)
+	for _, d := range slices.DeleteFunc(slices.Clone(wanted), hasPassed) {
 		if err := c.checkBeside(d, earlier); err != nil {
-			return all.Refusal(d.Group, err)
+			all.refuse(d.Group, err)
+		} else {
+			earlier = append(earlier, d)
 		}
-		earlier = append(earlier, d)
 	}
-	return nil
+	return slices.DeleteFunc(wanted, func(d Draft) bool { return all.Faults.Has(d.Group) })
 }
 
 // isInEffect reports whether a placed draft has the config and the nodes of the revision in effect.

@@ -14,40 +14,47 @@ import (
 // butaneFileInDir is the config of a subdirectory that also has its local files.
 const butaneFileInDir = "config.bu"
 
-// listConfigs returns the paths of a directory's configs and of its other entries, by the names that they have as groups.
-func listConfigs(dir string) (configs, ignored map[string]string, err error) {
+// A listing has the paths of a directory's entries, by the names that they have as groups.
+type listing struct {
+	configs, ignored map[string]string
+	faults           map[string]error // of some configs
+}
+
+func listConfigs(dir string) (listing, error) {
+	l := listing{configs: map[string]string{}, ignored: map[string]string{}, faults: map[string]error{}}
 	entries, err := os.ReadDir(dir)
 	if err != nil {
-		return nil, nil, err
+		return l, err
 	}
 	if file := composeFileIn(dir); file != "" {
-		return nil, nil, fmt.Errorf("%s does not name a group; move the project to a subdirectory, or use 'nodectl group set NAME -f %s'", file, dir)
+		return l, fmt.Errorf("%s does not name a group; move the project to a subdirectory, or use 'nodectl group set NAME -f %s'", file, dir)
 	}
-	configs, ignored = map[string]string{}, map[string]string{}
 	for _, entry := range entries {
-		if strings.HasPrefix(entry.Name(), ".") {
-			continue
-		}
-		path := filepath.Join(dir, entry.Name())
-		name, config, err := configAt(path)
-		switch {
-		case err != nil:
-			return nil, nil, err
-		case config == "":
-			name, _, _ = strings.Cut(strings.ToLower(entry.Name()), ".")
-			ignored[name] = path
-		case registry.CheckName(name) != nil:
-			return nil, nil, fmt.Errorf("%s: %w", path, registry.CheckName(name))
-		case configs[name] != "":
-			return nil, nil, fmt.Errorf("both %s and %s are group %s", configs[name], config, name)
-		default:
-			configs[name] = config
+		if !strings.HasPrefix(entry.Name(), ".") {
+			l.add(filepath.Join(dir, entry.Name()))
 		}
 	}
-	if len(configs) == 0 {
-		return nil, nil, fmt.Errorf("%s has no config, such as NAME.bu, NAME.yaml or NAME/compose.yaml", dir)
+	if len(l.configs) == 0 {
+		return l, fmt.Errorf("%s has no config, such as NAME.bu, NAME.yaml or NAME/compose.yaml", dir)
 	}
-	return configs, ignored, nil
+	return l, nil
+}
+
+func (l listing) add(path string) {
+	meant, _, _ := strings.Cut(strings.ToLower(filepath.Base(path)), ".")
+	name, config, err := configAt(path)
+	switch {
+	case err != nil:
+		l.configs[meant], l.faults[meant] = path, err
+	case config == "":
+		l.ignored[meant] = path
+	case registry.CheckName(name) != nil: // the group that it may mean is not deleted
+		l.configs[meant], l.faults[meant] = path, fmt.Errorf("%s: %w", path, registry.CheckName(name))
+	case l.configs[name] != "":
+		l.faults[name] = fmt.Errorf("both %s and %s are group %s", l.configs[name], config, name)
+	default:
+		l.configs[name] = config
+	}
 }
 
 // configAt returns the group that a file or directory stands for and what to read it from, or "".

@@ -15,41 +15,59 @@ import (
 	"github.com/corebox-os/corebox/pkg/node/config/document"
 )
 
-// CheckDirectory names a directory's groups, and reports what ReadDirectory would refuse in any cluster. It needs neither a cluster nor a registry.
-func CheckDirectory(ctx context.Context, dir string, applets []string) (groups []string, report *document.Report) {
-	report = new(document.Report)
-	addProblems(report, nearMisses(dir))
-	configs, _, err := listConfigs(dir)
+// A Verdict is what a check without a cluster finds in a directory.
+type Verdict struct {
+	Groups []string
+	Report *document.Report
+	// Unknown has a sentence for each thing that only a cluster can know.
+	Unknown []string
+}
+
+// CheckDirectory reports what ReadDirectory would refuse in any cluster. It needs neither a cluster nor a registry.
+func CheckDirectory(ctx context.Context, dir string, applets []string) Verdict {
+	v := Verdict{Report: new(document.Report)}
+	addProblems(v.Report, nearMisses(dir))
+	listed, err := listConfigs(dir)
 	if err != nil {
-		report.Errorf(document.Position{File: dir}, "%v", err)
-		return nil, report
+		v.Report.Errorf(document.Position{File: dir}, "%v", err)
+		return v
 	}
 	c := New(records.New(), nil)
 	c.applets = applets
+	c.nameProjects(ctx, DirectoryRequest{Dir: dir}, listed)
+	v.Groups = slices.Sorted(maps.Keys(listed.configs))
+	if len(v.Groups) > rollout.MaxGroups {
+		v.Report.Errorf(document.Position{File: dir}, "it has %d groups, and a cluster may have %d", len(v.Groups), rollout.MaxGroups)
+		return v
+	}
 	var valid []Draft
-	groups = slices.Sorted(maps.Keys(configs))
-	for _, name := range groups {
-		file := cmp.Or(composeFileIn(configs[name]), configs[name])
-		d, err := c.readOffline(ctx, name, configs[name], report)
+	for _, name := range v.Groups {
+		path, d, err := listed.configs[name], Draft{}, listed.faults[name]
+		if err == nil {
+			d, err = c.readOffline(ctx, name, path, v.Report)
+		}
 		if err == nil {
 			err = c.checkBeside(d, valid)
 		}
 		if err != nil {
-			addRefusal(report, file, err)
+			addRefusal(v.Report, cmp.Or(composeFileIn(path), path), err)
 			continue
 		}
 		valid = append(valid, d)
+		for _, sentence := range d.unknown {
+			v.Unknown = append(v.Unknown, name+": "+sentence)
+		}
 	}
 	for _, d := range valid {
-		addProblems(report, c.warningsBeside(d, valid))
+		addProblems(v.Report, c.warningsBeside(d, valid))
 	}
-	return groups, report
+	return v
 }
 
 // readOffline reports the warnings of Compose's loader.
 func (c *Catalog) readOffline(ctx context.Context, name, path string, report *document.Report) (Draft, error) {
 	var log strings.Builder
-	d, options, err := c.read(ctx, name, source{Source: plan.Source{Files: []string{path}, Log: &log}, isOffline: true})
+	d, options, err := c.read(ctx, name, source{Source: plan.Source{Files: []string{path}, Log: &log}, isOffline: true, isBlind: true})
 	if err != nil {
 		return d, err
 	}

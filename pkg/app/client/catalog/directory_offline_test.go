@@ -13,8 +13,7 @@ func TestADirectoryIsCheckedWithoutACluster(t *testing.T) {
 	dir := t.TempDir()
 	check := func(name string, text []byte) string {
 		require.NoError(t, os.WriteFile(filepath.Join(dir, name), text, 0o600))
-		_, report := CheckDirectory(t.Context(), dir, nil)
-		return report.String()
+		return CheckDirectory(t.Context(), dir, nil).Report.String()
 	}
 	require.Contains(t, check("README.md", nil), dir+": "+dir+" has no config")
 	require.Contains(t, check("web.bu", file("/etc/corebox/firewall.d/web.conf", "allow tcp 80")), "close SSH")
@@ -49,7 +48,8 @@ func TestAFileThatLooksLikeAConfigIsNotIgnoredSilently(t *testing.T) {
 		require.NoError(t, os.MkdirAll(filepath.Dir(path), 0o700))
 		require.NoError(t, os.WriteFile(path, file("/etc/other", ""), 0o600))
 		require.NoError(t, os.WriteFile(filepath.Join(dir, "base.butane"), file("/etc/base", ""), 0o600))
-		groups, report := CheckDirectory(t.Context(), dir, nil)
+		v := CheckDirectory(t.Context(), dir, nil)
+		groups, report := v.Groups, v.Report
 		assert.Equal(t, []string{"base"}, groups, name)
 		assert.False(t, report.Failed(), name)
 		if isNear {

@@ -19,15 +19,11 @@ import (
 // maxTogether keeps the revisions of one step within a transaction of the store.
 const maxTogether = 16
 
-// arrange returns the steps of a Directory. The wanted drafts are sorted by name, and the deletions come last.
-func (c *Catalog) arrange(ctx context.Context, wanted []Draft, skipsFailed bool) (steps [][]Draft, unchanged []Draft, err error) {
-	needsRevision := func(d Draft) bool {
-		isSkipped := skipsFailed && c.hasConfigOfLatest(d) && d.HasOptionsOf(c.Groups[d.Group].Latest())
-		return !c.repeats(d) && !isSkipped
-	}
-	ties, err := c.findTies(ctx, wanted, func(d Draft) bool { return needsRevision(d) && !c.ChangesOnlyOptions(d) })
+// arrange finds the steps of a Directory. The wanted drafts are sorted by name, and the deletions come last.
+func (c *Catalog) arrange(ctx context.Context, all *Directory, wanted []Draft) error {
+	ties, err := c.findTies(ctx, wanted)
 	if err != nil {
-		return nil, nil, err
+		return err
 	}
 	isArranged := map[string]bool{}
 	for _, d := range wanted {
@@ -35,25 +31,35 @@ func (c *Catalog) arrange(ctx context.Context, wanted []Draft, skipsFailed bool)
 		switch {
 		case isArranged[d.Group]:
 		case len(names) > 1:
-			step, err := together(wanted, names)
-			if err != nil {
-				return nil, nil, err
-			}
-			steps = append(steps, step)
-		case needsRevision(d):
-			steps = append(steps, []Draft{d})
+			all.addTogether(wanted, names)
+		case c.needsRevision(d):
+			all.Steps = append(all.Steps, []Draft{d})
 		default:
-			unchanged = append(unchanged, d)
+			all.keep(d)
 		}
 		for _, name := range names {
 			isArranged[name] = true
 		}
 	}
-	return c.giversFirst(steps), unchanged, nil
+	all.Steps = c.giversFirst(all.Steps)
+	return nil
 }
 
-// together returns the step for the groups with some names.
-func together(wanted []Draft, names []string) (step []Draft, err error) {
+// needsRevision also counts other options.
+func (c *Catalog) needsRevision(d Draft) bool {
+	isLatest := c.hasConfigOfLatest(d) && d.HasOptionsOf(c.Groups[d.Group].Latest())
+	switch {
+	case d.treatment == Leave, d.treatment == Compare:
+		return false
+	case d.treatment == Await, d.treatment == Restore && isLatest:
+		return c.LacksConsent(d.Group)
+	}
+	return !c.repeats(d)
+}
+
+// addTogether adds the step for the groups with some names.
+func (all *Directory) addTogether(wanted []Draft, names []string) {
+	var step []Draft
 	size := 0
 	for _, d := range wanted {
 		if slices.Contains(names, d.Group) {
@@ -62,11 +68,14 @@ func together(wanted []Draft, names []string) (step []Draft, err error) {
 			size += len(d.Text)
 		}
 	}
-	if len(step) > maxTogether || size > rollout.MaxDocument {
-		const format = "%d groups with %d bytes share what changes, and only %d with %d bytes can change together; divide the change"
-		return nil, &ConfigError{Group: names[0], Err: fmt.Errorf(format, len(step), size, maxTogether, rollout.MaxDocument)}
+	if len(step) <= maxTogether && size <= rollout.MaxDocument {
+		all.Steps = append(all.Steps, step)
+		return
 	}
-	return step, nil
+	const format = "%d groups with %d bytes share what changes, and only %d with %d bytes can change together; divide the change"
+	for _, name := range names {
+		all.refuse(name, fmt.Errorf(format, len(step), size, maxTogether, rollout.MaxDocument))
+	}
 }
 
 // ties has, by group, the groups that it can only change together with.
@@ -82,17 +91,17 @@ func (t ties) reachableFrom(group string) []string {
 	return names
 }
 
-func (c *Catalog) findTies(ctx context.Context, wanted []Draft, changes func(Draft) bool) (ties, error) {
-	found := ties{}
+func (c *Catalog) findTies(ctx context.Context, wanted []Draft) (ties, error) {
+	found, known := ties{}, tieFacts{Catalog: c, settings: map[[2]string][]string{}, firewalls: map[string]bool{}}
 	for _, d := range wanted {
-		if !d.isConfig() || !changes(d) {
+		if !d.isConfig() || !c.needsRevision(d) || c.ChangesOnlyOptions(d) {
 			continue
 		}
 		for _, other := range wanted {
-			if other.Group == d.Group || len(other.Services) > 0 {
+			if other.Group == d.Group || len(other.Services) > 0 || other.treatment == Compare {
 				continue
 			}
-			isTied, err := c.dependsOn(ctx, d, other)
+			isTied, err := known.dependsOn(ctx, d, other)
 			if err != nil {
 				return nil, err
 			}
@@ -105,9 +114,16 @@ func (c *Catalog) findTies(ctx context.Context, wanted []Draft, changes func(Dra
 	return found, nil
 }
 
+// tieFacts remembers what each config has, because it is compared with all others.
+type tieFacts struct {
+	*Catalog
+	settings  map[[2]string][]string // by group and digest
+	firewalls map[string]bool        // by group, whether its draft changes the firewall
+}
+
 // dependsOn reports whether a node must not get a config without the next config of another group, or the other way round.
 // That is so if it conflicts with what the other replaces, takes a setting over from that, or if both change the firewall.
-func (c *Catalog) dependsOn(ctx context.Context, d, other Draft) (bool, error) {
+func (c tieFacts) dependsOn(ctx context.Context, d, other Draft) (bool, error) {
 	for _, r := range c.inUse(other.Group) {
 		isReplaced := r.Digest != other.Digest || !slices.Equal(r.Selector, other.Selector)
 		if !isReplaced || len(r.Services) > 0 || !d.Selector.Overlaps(r.Selector) {
@@ -121,30 +137,37 @@ func (c *Catalog) dependsOn(ctx context.Context, d, other Draft) (bool, error) {
 			return true, nil
 		}
 	}
-	if c.isInEffect(d) || c.isInEffect(other) || !d.Selector.Overlaps(other.Selector) {
+	if c.isInEffect(d) || c.isInEffect(other) || other.treatment.isDormant() || !d.Selector.Overlaps(other.Selector) {
 		return false, nil
 	}
 	return c.changesFirewall(ctx, d) && c.changesFirewall(ctx, other), c.Err()
 }
 
 // takesOver reports whether a config has a setting that another group drops on its way from old to next.
-func (c *Catalog) takesOver(d, old, next Draft) bool {
+func (c tieFacts) takesOver(d, old, next Draft) bool {
 	kept, own := c.settingsOf(next), c.settingsOf(d)
 	return slices.ContainsFunc(c.settingsOf(old), func(setting string) bool {
 		return !slices.Contains(kept, setting) && slices.Contains(own, setting)
 	})
 }
 
-func (c *Catalog) settingsOf(d Draft) []string {
-	var report document.Report // it was checked before
-	model := provision.NewModel(c.applets)
-	model.Put(d.Group, d.document(), &report)
-	return model.Settings(d.Group)
+func (c tieFacts) settingsOf(d Draft) []string {
+	key := [2]string{d.Group, d.Digest}
+	if _, isKnown := c.settings[key]; !isKnown {
+		var report document.Report // it was checked before
+		model := provision.NewModel(c.applets)
+		model.Put(d.Group, d.document(), &report)
+		c.settings[key] = model.Settings(d.Group)
+	}
+	return c.settings[key]
 }
 
-func (c *Catalog) changesFirewall(ctx context.Context, d Draft) bool {
-	old, _ := c.Document(ctx, d.Group, c.InEffect(d.Group)) // Err has a failure of the store
-	return slices.ContainsFunc(c.changes(d.Group, old, d.Text), func(one change.Change) bool { return rules.IsFile(one.Path) })
+func (c tieFacts) changesFirewall(ctx context.Context, d Draft) bool {
+	if _, isKnown := c.firewalls[d.Group]; !isKnown {
+		old, _ := c.Document(ctx, d.Group, c.InEffect(d.Group)) // Err has a failure of the store
+		c.firewalls[d.Group] = slices.ContainsFunc(c.changes(d.Group, old, d.Text), func(one change.Change) bool { return rules.IsFile(one.Path) })
+	}
+	return c.firewalls[d.Group]
 }
 
 // giversFirst moves each application behind those that hand it a name for HTTPS. Check refuses those that would wait for each other.

@@ -43,8 +43,8 @@ func TestWhichGroupsADirectoryDeletes(t *testing.T) {
 		if test.allowed != "" {
 			c.allowed = strings.Fields(test.allowed)
 		}
-		all, err := c.ReadDirectory(t.Context(), DirectoryRequest{Dir: dir, Log: io.Discard})
-		if got := fmt.Sprint("deletes ", all.Extra, err); !strings.Contains(got, test.want) {
+		all, err := c.ReadDirectory(t.Context(), DirectoryRequest{Dir: dir, Log: func(string) io.Writer { return io.Discard }})
+		if got := fmt.Sprint("deletes ", all.Extra, err, all.Faults); !strings.Contains(got, test.want) {
 			t.Errorf("%+v: got %s", test, got)
 		}
 	}

@@ -148,6 +148,9 @@ func (c *Catalog) secretIndex(ctx context.Context, name string) (keyspace.Entry[
 
 // secretNames returns nil if the store does not say. checkSecrets reports that.
 func (c *Catalog) secretNames(ctx context.Context) []string {
+	if c.secrets != nil {
+		return c.secrets
+	}
 	entries, _, err := keys.SecretIndex.Entries(ctx, c.store, keyspace.NamesOnly())
 	if err != nil {
 		return nil

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"cmp"
 	"context"
+	"encoding/json"
 	"errors"
 	"fmt"
 	"os"
@@ -34,6 +35,8 @@ type source struct {
 	needsHistory bool
 	// isOffline is for a draft that is only checked, with neither a cluster nor a registry.
 	isOffline bool
+	// isInDirectory gives a project the variables in the cluster's secrets. isBlind says that those cannot be read.
+	isInDirectory, isBlind bool
 }
 
 // Read drafts the next revision of a group from any kind of config, with the options of its
@@ -83,7 +86,7 @@ func (c *Catalog) read(ctx context.Context, name string, s source) (Draft, proje
 		return Draft{}, options, err
 	}
 	draft := c.Draft(name, c.textFor(ctx, name, text, options))
-	draft.warnings = warnings
+	draft.warnings, draft.content = warnings, contentOf(project.Loaded{Source: withoutOptionsComment(text), Options: options})
 	return draft, options, nil
 }
 
@@ -167,7 +170,7 @@ func (c *Catalog) readCompose(ctx context.Context, request project.LoadRequest, 
 		return Draft{}, project.Options{}, err
 	}
 	p := c.definitions(name)
-	if err := c.addCheckout(ctx, &request, s.Checkout); err != nil {
+	if err := c.addCheckout(ctx, &request, s); err != nil {
 		return Draft{}, project.Options{}, err
 	}
 	loaded, err := helpercall.Load(ctx, request, p.spool, s.Log)
@@ -211,7 +214,7 @@ func (c *Catalog) prepareRequest(ctx context.Context, request *project.LoadReque
 
 // checkCompose returns a draft that has only the services and the routes of a project.
 func (c *Catalog) checkCompose(ctx context.Context, request project.LoadRequest, s source) (Draft, project.Options, error) {
-	if err := c.addImages(ctx, &request, s); err != nil {
+	if err := c.addCheckout(ctx, &request, s); err != nil {
 		return Draft{}, project.Options{}, err
 	}
 	request.IsOffline = true
@@ -221,7 +224,14 @@ func (c *Catalog) checkCompose(ctx context.Context, request project.LoadRequest,
 	}
 	d := c.Draft(request.Group, nil)
 	d.Services, d.Routes = loaded.Placements, routesOf(loaded.Services)
+	d.content, d.unknown = contentOf(loaded), loaded.Unknown
 	return d, loaded.Options, err
+}
+
+// contentOf returns a digest of what files and variables ask for. It must get no image that a tag was resolved to.
+func contentOf(l project.Loaded) string {
+	text, _ := json.Marshal(project.Loaded{Source: l.Source, Options: l.Options, Placements: l.Placements, Services: l.Services}) // it was JSON before
+	return rollout.Digest(text)
 }
 
 // TakeOptions replaces the settings of the rollout with the given options.

@@ -5,10 +5,8 @@ import (
 	"fmt"
 	"maps"
 	"slices"
-	"strings"
 
 	"github.com/corebox-os/corebox/pkg/model/project"
-	nodeplan "github.com/corebox-os/corebox/pkg/node/plan"
 )
 
 // A Consent is what a command needs from its operator before it changes anything. The zero value needs nothing.
@@ -127,25 +125,6 @@ func (p Plan) Consent(i Intent) Consent {
 // Covers reports whether a later plan for the same intent has no risk that this plan has not shown.
 func (p Plan) Covers(later Plan) bool {
 	return !slices.ContainsFunc(later.Risks, func(r Risk) bool { return !slices.Contains(p.Risks, r) })
-}
-
-// Lockouts returns the risks of a node's losses for which a commit needs consent. Each continues "this".
-// To remove some of the administrators is none of them.
-func Lockouts(lost nodeplan.Losses) (risks []string) {
-	if len(lost.AdminKeys) > 0 {
-		risks = append(risks, "removes or restricts every key with which an administrator logs in now: "+strings.Join(lost.AdminKeys, ", "))
-	}
-	for _, port := range lost.Ports {
-		risks = append(risks, fmt.Sprintf("takes sshd off port %d", port))
-	}
-	if len(lost.Sources) > 0 {
-		left := "no other host"
-		if len(lost.SourcesLeft) > 0 {
-			left = "only " + strings.Join(lost.SourcesLeft, ", ")
-		}
-		risks = append(risks, "closes SSH to some or all of "+strings.Join(lost.Sources, ", ")+", and leaves it open to "+left)
-	}
-	return risks
 }
 
 // A BackupsChange replaces the cluster's setting for backups. A setting is nil if there is none.

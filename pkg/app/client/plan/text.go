@@ -20,6 +20,11 @@ import (
 func (r Risk) Text(words advice.Words, application string) string {
 	service := "service " + r.Service
 	switch r.Kind {
+	case DomainGoes:
+		if r.Detail != "" {
+			return fmt.Sprintf("%s goes to %s, and is down until that runs", r.Object, r.Detail)
+		}
+		return r.Object + " will no longer be served"
 	case DataCopied:
 		const format = "%s runs its jobs and sends mail with the data of %s, so it can reach the real users, and use the keys and addresses in that data"
 		return fmt.Sprintf(format, application, r.Object)
@@ -110,7 +115,6 @@ func (r Risk) Text(words advice.Words, application string) string {
 		ServiceTaken:       service + " is taken away from " + r.Detail,
 		OthersDataReplaced: "the data of " + service + " is also replaced for " + r.Detail,
 		ServiceRemoved:     service + " is removed",
-		DomainGoes:         r.Object + " will no longer be served",
 		PasswordGoes:       r.Object + " will be served to everybody, without a password",
 		DatabaseOnHost:     fmt.Sprintf("service %s is a database on the host's network, so only the node's firewall keeps other hosts from it; without network_mode it needs none", r.Service),
 		MetadataCloses:     r.Object + " can no longer read the hoster's metadata service; 'x-corebox: {metadata: true}' keeps that",
@@ -127,7 +131,7 @@ func (r Risk) Text(words advice.Words, application string) string {
 		SiteInterrupted:    r.Object + " can be down for a while, because the proxy for HTTPS restarts or leaves a node",
 		SiteStopped:        r.Object + " is down until " + service + " runs again",
 		GroupEmptied:       "group " + r.Object + " loses its last node, so its units stop and its users and files are removed",
-		SecretsIgnored:     "only a commit reads the cluster's secrets (" + r.Object + "), so their variables get the values of your files and environment, or none",
+		SecretsIgnored:     "only a commit and an operator's 'nodectl apply' read the cluster's secrets (" + r.Object + "), so their variables get the values of your files and environment, or none",
 		VariableEmptied:    fmt.Sprintf("the variable %s of %s becomes empty; check the env file", r.Object, service),
 		LoginsBlocked:      "on its nodes, " + r.Detail,
 		SourceMissing:      fmt.Sprintf("%s mounts %s, which does not exist here, so it gets an empty directory unless its node has that already", service, r.Object),

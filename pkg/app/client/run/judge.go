@@ -210,20 +210,24 @@ func wayBack(c *facts.Change, p plan.Plan, v verdict) string {
 	return fmt.Sprintf("%s, and %s with that of a backup", text, c.Intent.Words.Quote("restore", c.Wanted.Name))
 }
 
-// WarnOfNodes prints what is broken on a group's nodes: to have a revision is not yet to run it.
-func (r Runner) WarnOfNodes(ctx context.Context, name string) {
+// WarnOfNodes prints what is broken on the nodes of some groups: to have a revision is not yet to run it.
+func (r Runner) WarnOfNodes(ctx context.Context, names ...string) {
+	if len(names) == 0 {
+		return
+	}
 	ctx, cancel := context.WithTimeout(ctx, 2*time.Second)
 	defer cancel()
 	groups, _ := records.List(ctx, r.Status.Store) // the caller reports a store that is away
 	nodes, _, _ := registry.List(ctx, r.Status.Store)
-	at := slices.IndexFunc(groups, func(s rollout.Status) bool { return s.Name == name })
 	var warnings []string
-	for _, n := range nodes {
-		if at < 0 || !slices.ContainsFunc(groups[at].Members, func(m rollout.Member) bool { return m.Node == n.Name }) {
-			continue
-		}
-		for _, f := range judge.GroupOnNode(name, n) {
-			warnings = append(warnings, n.Name+": "+f.Topic()+": "+f.Text(r.Status.Words))
+	for _, s := range lists.Filter(groups, func(s rollout.Status) bool { return slices.Contains(names, s.Name) }) {
+		for _, n := range nodes {
+			if !slices.ContainsFunc(s.Members, func(m rollout.Member) bool { return m.Node == n.Name }) {
+				continue
+			}
+			for _, f := range judge.GroupOnNode(s.Name, n) {
+				warnings = lists.AppendNew(warnings, n.Name+": "+f.Topic()+": "+f.Text(r.Status.Words))
+			}
 		}
 	}
 	if len(warnings) > maxListed {

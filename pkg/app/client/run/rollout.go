@@ -384,18 +384,21 @@ func reachedNoNode(s rollout.Status) error {
 	return fmt.Errorf("%s: %s; revision %d stays stored, and a node gets it when it returns or matches", s.Name, s.Problem, s.Target.Number)
 }
 
-// Resume follows the latest revision of a group unless that has settled, and then has the nodes start what does not run.
+// HasEnded reports whether the latest revision of a group had been rolled out when the groups were read.
+func HasEnded(groups *catalog.Catalog, name string) bool {
+	s := groups.State().Status(name)
+	return s.Target.Is(groups.Groups[name].Latest()) && s.Settled() && s.Problem == "" && !s.HasFailed()
+}
+
+// Resume follows the latest revision of a group unless that has ended, and then has the nodes start what does not run.
 func (r Runner) Resume(ctx context.Context, name string) error {
 	if err := r.Reader.NeedCatalog(ctx); err != nil {
 		return err
 	}
-	s, err := statusOf(ctx, r.Status.Store, name)
-	latest := r.groups().Groups[name].Latest().Number
-	isDone := s.Target.Number == latest && s.Settled() && s.Problem == "" && !s.HasFailed()
-	if err == nil && !isDone {
-		err = r.Follow(ctx, name, latest)
+	if HasEnded(r.groups(), name) {
+		return r.repair(ctx, name, rollout.MaxTimeout, r.groups().Cache)
 	}
-	if err != nil {
+	if err := r.Follow(ctx, name, r.groups().Groups[name].Latest().Number); err != nil {
 		return err
 	}
 	return r.Repair(ctx, name)

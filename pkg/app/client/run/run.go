@@ -47,6 +47,8 @@ type Runner struct {
 	SitePatience time.Duration
 	// StopsAtPause makes a rollout that is paused an error, where a command would otherwise wait for its end.
 	StopsAtPause bool
+	// Stored, if set, is told of each group whose revision has been stored.
+	Stored func(group string)
 
 	isBrief bool // see plan.Plan.IsBrief
 }
@@ -203,6 +205,9 @@ func (j job) store(ctx context.Context, conditions ...keyspace.Condition) (r rol
 		if !errors.Is(err, catalog.ErrStale) {
 			break
 		}
+	}
+	if err == nil && j.Stored != nil {
+		j.Stored(d.Group)
 	}
 	return r, isNew, err
 }

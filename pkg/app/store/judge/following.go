@@ -1,6 +1,7 @@
 package judge
 
 import (
+	"cmp"
 	"fmt"
 	"maps"
 	"slices"
@@ -15,6 +16,10 @@ import (
 
 // Following says why the cluster lacks the newest commit of its repository, and what has drifted from the one that it has.
 func Following(r gitsource.Record, groups []rollout.Status) (all []finding.Finding) {
+	if r.Settings.IsPaused && !r.IsRehearsal {
+		remedy := finding.Advise("%s goes on", finding.Nodectl("follow", "--resume"))
+		return []finding.Finding{{Kind: finding.Git, Name: "repository", Severity: finding.Warning, Cause: "following is paused, so no commit arrives", Remedy: remedy}}
+	}
 	if !r.IsActive() {
 		return nil
 	}
@@ -25,46 +30,38 @@ func Following(r gitsource.Record, groups []rollout.Status) (all []finding.Findi
 	if r.State.Unreadable != "" {
 		all = append(all, finding.Finding{Kind: finding.Git, Name: "repository", Cause: "cannot read it: " + r.State.Unreadable, MayPass: true})
 	}
-	if cause := Stuck(r.State.Attempt); cause != "" {
-		commit := r.State.Attempt.Commit.Short()
-		all = append(all, finding.Finding{Kind: finding.Git, Name: "commit " + commit, Cause: cause, Remedy: finding.See(finding.Nodectl("follow"))})
+	see := finding.See(finding.Nodectl("follow"))
+	if cause := Stuck(r.State.Attempt); cause != "" { // no name has the commit, or the next one would seem to resolve the problem
+		all = append(all, finding.Finding{Kind: finding.Git, Name: "commit", Cause: r.State.Attempt.Commit.Short() + " " + cause, Remedy: see})
+	}
+	for _, group := range slices.Sorted(maps.Keys(r.State.Results)) {
+		result := r.State.Results[group]
+		if result.Outcome == gitsource.Applied || result.Outcome == gitsource.Applying {
+			continue
+		}
+		cause := strings.TrimSuffix(fmt.Sprintf("commit %s %s: %s", result.Commit.Short(), predicateOf(result.Outcome), result.Cause()), ": ")
+		all = append(all, finding.Finding{Kind: finding.Git, Name: "group " + group, Cause: cause, Remedy: see})
 	}
 	return append(all, Drifted(r.State, groups)...)
 }
 
-// Stuck returns why a commit is not applied, or "" if it is, or is being applied.
-func Stuck(a gitsource.Attempt) string {
-	verdicts := map[gitsource.Outcome]string{
-		gitsource.Invalid:      "it is invalid, and has changed nothing",
-		gitsource.NeedsConsent: "it needs consent, and has changed nothing",
-		gitsource.Delayed:      "it is not applied yet, and is tried again",
-		gitsource.Failed:       "it has failed, and changes nothing more",
+func predicateOf(o gitsource.Outcome) string {
+	switch o {
+	case gitsource.NeedsConsent:
+		return "needs consent"
+	case gitsource.Failed:
+		return "has failed"
 	}
-	if verdicts[a.Outcome] == "" {
-		return ""
-	}
-	words := []string{verdicts[a.Outcome], a.Position(), a.Reason}
-	return strings.Join(slices.DeleteFunc(words, func(word string) bool { return word == "" }), ": ")
+	return "is " + string(o)
 }
 
-// Ahead says which groups have a later commit than the last one that was applied in full.
-func Ahead(s gitsource.State, groups []rollout.Status) (sentences []string) {
-	for _, g := range groups {
-		digest, isFollowed := s.Groups[g.Name]
-		goal := g.Goal()
-		if !isFollowed || goal.Digest == digest || !gitsource.IsCommitAuthor(goal.Author) {
-			continue
-		}
-		verb := "runs"
-		switch {
-		case !goal.Is(g.Stable):
-			verb = "has an unfinished rollout of"
-		case goal.Digest == "":
-			verb = "is deleted by"
-		}
-		sentences = append(sentences, g.Name+" "+verb+" "+goal.Author)
+// Stuck continues a commit's name with what holds up all of it, or returns "".
+func Stuck(a gitsource.Attempt) string {
+	if a.Reason == "" && a.File == "" {
+		return ""
 	}
-	return sentences
+	words := []string{predicateOf(a.Outcome), a.Position(), a.Reason}
+	return strings.Join(slices.DeleteFunc(words, func(word string) bool { return word == "" }), ": ")
 }
 
 // Drifted returns the groups that differ from the commit which they should have.
@@ -73,14 +70,16 @@ func Drifted(s gitsource.State, groups []rollout.Status) (all []finding.Finding)
 		return nil
 	}
 	causes := map[string]string{}
+	commitOf := func(group string) string { return cmp.Or(s.Results[group].Commit, s.Applied).Short() }
 	for group, nodes := range s.Drift {
-		causes[group] = fmt.Sprintf("files or units on %s differ from commit %s", series.Brief(nodes, 3, ", "), s.Applied.Short())
+		causes[group] = fmt.Sprintf("files or units on %s differ from commit %s", series.Brief(nodes, 3, ", "), commitOf(group))
 	}
 	for _, g := range groups {
 		digest, goal := s.Groups[g.Name], g.Goal()
 		isByHand := goal.Author != project.AutoUpdateAuthor && !gitsource.IsCommitAuthor(goal.Author)
-		if digest != "" && goal.Digest != digest && isByHand {
-			causes[g.Name] = fmt.Sprintf("%s has changed the group after commit %s", goal.Author, s.Applied.Short())
+		hasCause := cmp.Or(s.Results[g.Name].Outcome, gitsource.Applied) != gitsource.Applied
+		if digest != "" && goal.Digest != digest && isByHand && !hasCause {
+			causes[g.Name] = fmt.Sprintf("%s has changed the group after commit %s", goal.Author, commitOf(g.Name))
 		}
 	}
 	for _, group := range slices.Sorted(maps.Keys(causes)) {

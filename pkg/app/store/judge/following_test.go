@@ -27,32 +27,19 @@ func TestWhatFollowingReports(t *testing.T) {
 
 	groups[0].Target.Author, r.Leader, r.State.Unreadable = "bob", "", "it is away"
 	r.State.Drift = map[string][]string{"base": {"n1", "n2", "n3", "n4"}}
-	r.State.Attempt = gitsource.Attempt{Commit: gitsource.Commit{ID: "2222222222"}, Outcome: gitsource.Invalid, File: "fleet/web.bu", Line: 7}
+	r.State.Attempt = gitsource.Attempt{Commit: gitsource.Commit{ID: "2222222222"}, Outcome: gitsource.Invalid, Reason: "it is not signed"}
+	r.State.Results = map[string]gitsource.Result{"db": {Commit: r.State.Attempt.Commit, Outcome: gitsource.Invalid, File: "fleet/db.bu", Line: 7}}
 	const repair = " commit 1111111; the next commit repairs that, and so does 'nodectl follow --retry'"
 	require.Equal(t, []string{
 		"cluster: git replica: no replica follows the repository",
 		"cluster: git repository: cannot read it: it is away",
-		"cluster: git commit 2222222: it is invalid, and has changed nothing: fleet/web.bu:7; see 'nodectl follow'",
+		"cluster: git commit: 2222222 is invalid: it is not signed; see 'nodectl follow'",
+		"cluster: git group db: commit 2222222 is invalid: fleet/db.bu:7; see 'nodectl follow'",
 		"cluster: warning: drift base: files or units on n1, n2, n3 and 1 more differ from" + repair,
 		"cluster: warning: drift web: bob has changed the group after" + repair,
 	}, lines())
+	r.Settings.IsPaused = true
+	require.Equal(t, []string{"cluster: warning: git repository: following is paused, so no commit arrives; 'nodectl follow --resume' goes on"}, lines())
 	r.IsRehearsal = true
 	require.Empty(t, lines())
-}
-
-func TestGroupsAheadOfTheAppliedCommit(t *testing.T) {
-	old, next := rollout.Revision{Number: 1, Digest: "old", Author: "commit 1111111"}, rollout.Revision{Number: 2, Digest: "new", Author: "commit 2222222"}
-	deletion, byHand := rollout.Revision{Number: 2, Author: next.Author}, rollout.Revision{Number: 2, Digest: "new", Author: "bob"}
-	s := gitsource.State{Groups: map[string]string{}}
-	var groups []rollout.Status
-	for name, r := range map[string]rollout.Rollout{
-		"done": {Target: next, Stable: next, Phase: rollout.Done}, "rolling": {Target: next, Stable: old, Phase: rollout.Rolling},
-		"gone": {Target: deletion, Stable: deletion, Phase: rollout.Done}, "reverted": {Target: next, Stable: old, Phase: rollout.Reverted},
-		"same": {Target: old, Stable: old, Phase: rollout.Done}, "edited": {Target: byHand, Stable: byHand, Phase: rollout.Done},
-	} {
-		s.Groups[name] = old.Digest
-		groups = append(groups, rollout.Status{Name: name, Rollout: r})
-	}
-	want := []string{"done runs commit 2222222", "rolling has an unfinished rollout of commit 2222222", "gone is deleted by commit 2222222"}
-	require.ElementsMatch(t, want, Ahead(s, groups))
 }
