@@ -4,6 +4,9 @@ import (
 	"context"
 	"encoding/json"
 	"fmt"
+	"io"
+	"os"
+	"path/filepath"
 	"slices"
 	"strings"
 	"sync"
@@ -18,6 +21,7 @@ import (
 	"github.com/corebox-os/corebox/pkg/app/client/nodeapi"
 	"github.com/corebox-os/corebox/pkg/app/client/plan"
 	"github.com/corebox-os/corebox/pkg/app/store/records"
+	"github.com/corebox-os/corebox/pkg/base/lists"
 	"github.com/corebox-os/corebox/pkg/cluster/registry"
 	"github.com/corebox-os/corebox/pkg/control/keys"
 	"github.com/corebox-os/corebox/pkg/model/layout"
@@ -103,6 +107,29 @@ func TestADeployMakesTheSameFewRequestsWhateverItsSize(t *testing.T) {
 			}, counts)
 		})
 	}
+}
+
+func TestAnUnchangedDirectoryMakesTheSameRequestsWhateverItsSize(t *testing.T) {
+	c, files := newCluster(t), directory{}
+	requestsFor := func(pairs int) []string {
+		dir := t.TempDir()
+		for at := range pairs {
+			files[fmt.Sprint("config", at, ".bu")] = butane("", fmt.Sprint("/etc/", at), "")
+			files[fmt.Sprint("project", at, ".yaml")] = `{"services": {}, "File": {"Web": "1"}}`
+		}
+		require.NoError(t, c.apply(files, ApplyRequest{}).err)
+		for name, text := range files {
+			require.NoError(t, os.WriteFile(filepath.Join(dir, name), []byte(text), 0o600))
+		}
+		client, store := c.nodectl(), &recorder{KVClient: clientv3.RetryKVClient(c.store)}
+		client.Store.KV = clientv3.NewKVFromKVClient(store, nil)
+		change, err := client.ProposeDirectory(t.Context(), ApplyRequest{Dir: dir, Log: io.Discard})
+		require.NoError(t, err)
+		_, err = change.Run(t.Context())
+		require.NoError(t, err)
+		return lists.Map(store.requests, func(r *pb.TxnRequest) string { return fmt.Sprintf("%.40s", kindOf(r)) })
+	}
+	require.ElementsMatch(t, requestsFor(1), requestsFor(4))
 }
 
 // A spy tells of each request to a node.

@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"maps"
+	"slices"
 	"strings"
 
 	"github.com/corebox-os/corebox/pkg/app/store/records"
@@ -35,7 +36,13 @@ func (c *Catalog) refreshWith(ctx context.Context, applications []string) error 
 // readAhead reads what a new revision of a Compose project is compared with: the salt, and the Compose files and
 // definitions of the latest revision and of the revision in effect. withHistory adds the definitions of KeptServices.
 func (c *Catalog) readAhead(ctx context.Context, group string, withHistory bool) error {
-	var ids []string
+	if err := c.definitions(group).fetch(ctx, c.idsAhead(ctx, group, withHistory)); err != nil {
+		return fmt.Errorf("cannot read group %s: %w", group, err)
+	}
+	return nil
+}
+
+func (c *Catalog) idsAhead(ctx context.Context, group string, withHistory bool) (ids []string) {
 	for _, r := range []rollout.Revision{c.Groups[group].Latest(), c.lastDeployed(group)} {
 		m, _ := c.Manifest(ctx, group, r) // a new revision may repair that
 		ids = append(ids, definitionIDs(m.Services)...)
@@ -52,10 +59,25 @@ func (c *Catalog) readAhead(ctx context.Context, group string, withHistory bool)
 	if len(ids) == 0 { // loadSalt reads all that there is
 		return nil
 	}
-	if err := c.definitions(group).fetch(ctx, append(ids, saltID)); err != nil {
-		return fmt.Errorf("cannot read group %s: %w", group, err)
+	return append(ids, saltID)
+}
+
+// readAllAhead is readAhead for the projects among some groups, in a few requests for all.
+func (c *Catalog) readAllAhead(ctx context.Context, groups []string) error {
+	projects := lists.Filter(groups, func(group string) bool {
+		return len(c.lastDeployed(group).Services) > 0 && (c.allowed == nil || slices.Contains(c.allowed, group))
+	})
+	if err := c.store.getBelow(ctx, lists.Map(projects, keys.Documents)); err != nil {
+		return err
 	}
-	return nil
+	var wanted []rawKey
+	for _, group := range projects {
+		wanted = append(wanted, rawKey(keys.Terms(group)))
+		for _, id := range c.idsAhead(ctx, group, false) {
+			wanted = append(wanted, keys.Definition(group, id))
+		}
+	}
+	return c.store.getEach(ctx, wanted...)
 }
 
 // A Memory has the documents and definitions of one group that a command has read or made. Their keys are digests of

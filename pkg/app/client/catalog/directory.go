@@ -112,6 +112,9 @@ func (c *Catalog) ReadDirectory(ctx context.Context, r DirectoryRequest) (Direct
 		}
 	}
 	c.checkCount(listed)
+	if err := c.readAllAhead(ctx, slices.Collect(maps.Keys(listed.configs))); err != nil {
+		return all, err
+	}
 	wanted := c.checkAmong(&all, c.readEach(ctx, &all, listed))
 	deletions := c.findExtra(ctx, &all, listed.ignored)
 	c.findFormers(ctx, &all, wanted, deletions)
@@ -219,6 +222,9 @@ func (c *Catalog) readDeclared(ctx context.Context, all *Directory, name string,
 	}
 	if options.Selector == nil && len(d.Selector) > 0 {
 		return d, fmt.Errorf("%s has no selector, so the group would spread from %q to all nodes; give it one in x-corebox, or \"\" for all", s.Files[0], d.Selector)
+	}
+	if d.isConfig() && !project.IsManifest(d.Text) { // a key is the digest of its text, so an unchanged config needs no request
+		c.store.values[keys.Document(name, d.Digest)] = d.Text
 	}
 	d.Consents, d.Declaration, d.treatment = all.request.Overrides[name], all.declaration(name), t
 	held := d.Strategy.Hold

@@ -69,6 +69,21 @@ func (m *memo) getAll(ctx context.Context, prefix keyspace.Map[[]byte], others .
 	return nil
 }
 
+// getBelow reads the keys below some prefixes, many in one request.
+func (m *memo) getBelow(ctx context.Context, prefixes []keyspace.Map[[]byte]) error {
+	for some := range slices.Chunk(prefixes, maxOps) {
+		var ranges []keyspace.Range
+		for _, prefix := range some {
+			ranges = append(ranges, prefix.Range())
+		}
+		if err := m.read(ctx, ranges); err != nil {
+			return err
+		}
+		m.prefixes = append(m.prefixes, some...)
+	}
+	return nil
+}
+
 // takeAll is getAll from a snapshot that has the prefix, and so makes no request.
 func (m *memo) takeAll(ctx context.Context, snapshot clientv3.KV, prefix keyspace.Map[[]byte]) error {
 	found, err := prefix.List(ctx, snapshot)
