@@ -24,8 +24,8 @@ docker run
 docker run --magic busybox
 docker run --memory much busybox
 docker run -p 1:2:3:4 busybox
-docker run --help
-docker build --help
+docker run --help | grep -oE '^ +(-., )?--[a-z0-9-]+' | tr -d ' '
+docker build --help | grep -oE '^ +(-., )?--[a-z0-9-]+' | tr -d ' '
 docker container
 docker container --help
 docker container magic
