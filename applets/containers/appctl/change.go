@@ -36,6 +36,9 @@ func (a *verbs) changeCommands() []*ucli.Command {
 		Flags:  append(appverb.ChangeFlags(slices.Concat(overrides, pace)...), &ucli.IntFlag{Name: "to", Usage: "the `REVISION`", DefaultText: "what ran before the last deploy"}),
 		Action: ctl.Counted(1, 2, a.rollBack),
 	}, {
+		Name: "open", Usage: "Open the application now, and keep the new version that an upgrade still waits for", Description: "appctl open",
+		Flags: appverb.Flags(), Action: ctl.Counted(1, 1, a.openNow),
+	}, {
 		Name: "stop", ArgsUsage: "[SERVICE...]", Usage: "Stop services until the next start or deploy", Description: "appctl stop",
 		Flags: appverb.ChangeFlags(), Action: a.Action(plan.Stop),
 	}, {
@@ -77,6 +80,10 @@ func (a *verbs) rollBack(ctx *ucli.Context) error {
 		return cli.Usagef("name one revision by its number; 'appctl history' lists them")
 	}
 	return a.Action(plan.Rollback)(ctl.WithOperands(ctx, ctx.Args().First()))
+}
+
+func (a *verbs) openNow(ctx *ucli.Context) error {
+	return a.WithClient(ctx, func(client *apps.Client) error { return client.OpenNow(ctx.Context, ctx.Args().First()) })
 }
 
 func (a *verbs) scale(ctx *ucli.Context) error {

@@ -39,7 +39,7 @@ func TestEveryVerbThatChangesSomethingPassesItsConsentOn(t *testing.T) {
 		"deploy": ofIntent, "rollback": ofIntent, "stop": ofIntent, "start": ofIntent, "restart": ofIntent, "scale": ofIntent, "rm": ofIntent,
 		"rename": ofIntent, "run-job": ofIntent, "move": ofIntent, "backup": ofIntent, "restore": ofIntent, "https": ofProxy, "backups": ofBackups,
 	}
-	withoutPlan := []string{"ls", "status", "logs", "history", "snapshots", "exec", "run", "cp", "forward", "export"}
+	withoutPlan := []string{"ls", "status", "logs", "history", "snapshots", "exec", "run", "cp", "forward", "export", "open"}
 	for _, command := range newVerbs(&cli.Call{}, nil).app().Commands {
 		if slices.Contains(withoutPlan, command.Name) {
 			isConsent := func(f ucli.Flag) bool { return f.Names()[0] == "yes" || f.Names()[0] == "dry-run" }

@@ -43,6 +43,7 @@ func (r *reader) checkOrders(services []project.Service) error {
 		}
 		if reason == "" && len(s.Routes) > 0 { // a container that fails then never takes the place of one that works
 			services[i] = s.WithDefaultOrder(project.StartFirst)
+			services[i].IsOrderGiven = s.UpdateConfig().Order == project.StartFirst
 		}
 		if reason != "" && s.UpdateConfig().Order == project.StartFirst {
 			return fmt.Errorf("service %s cannot have 'order: start-first', which runs two containers at once: %s", s.Name, reason)

@@ -4,6 +4,8 @@ import (
 	"testing"
 
 	"github.com/stretchr/testify/require"
+
+	"github.com/corebox-os/corebox/pkg/model/project"
 )
 
 func TestWhatForbidsStartFirst(t *testing.T) {
@@ -32,5 +34,17 @@ func TestWhatForbidsStartFirst(t *testing.T) {
 			continue
 		}
 		require.ErrorContains(t, err, want, settings)
+	}
+}
+
+func TestAGivenStartFirstIsToldFromTheDefaultOfASite(t *testing.T) {
+	for settings, declines := range map[string]bool{"": false, "deploy: {update_config: {order: start-first}}": true} {
+		r := readerOf(t, map[string]string{"compose.yaml": "services:\n  web: {image: a, x-corebox: {https: 'shop.test:80'}, " + settings + "}"})
+		loaded, err := r.read(t.Context())
+		require.NoError(t, err)
+		loaded.Services[0].Routes = []project.Route{{Host: "shop.test", Port: 80}}
+		require.NoError(t, r.checkOrders(loaded.Services))
+		require.True(t, loaded.Services[0].StartsFirst())
+		require.Equal(t, declines, loaded.Services[0].DeclinesDowntime())
 	}
 }

@@ -24,7 +24,7 @@ func projectKeys() []string {
 }
 
 func serviceKeys() []string {
-	return []string{"volumes", "standby", "lock", "address", "ttl", scheduleKey, timezoneKey, timeoutKey, backupKey, privatePorts, httpsKey, certificateKey, checkKey, redirectKey, authKey, trustedKey, stripKey, autoUpdateKey, metadataKey, confinedKey, disposableKey}
+	return []string{"volumes", "standby", "lock", "address", "ttl", scheduleKey, timezoneKey, timeoutKey, backupKey, privatePorts, httpsKey, certificateKey, checkKey, redirectKey, authKey, trustedKey, stripKey, autoUpdateKey, updateDelayKey, metadataKey, confinedKey, disposableKey}
 }
 
 // checkKeys refuses a mapping that has other keys than the valid keys.

@@ -13,19 +13,34 @@ import (
 	"github.com/google/go-containerregistry/pkg/v1/remote/transport"
 
 	"github.com/corebox-os/corebox/pkg/base/cron"
+	"github.com/corebox-os/corebox/pkg/base/span"
 	"github.com/corebox-os/corebox/pkg/box/image"
 	"github.com/corebox-os/corebox/pkg/model/project"
 )
 
-const autoUpdateKey = "auto-update"
+const (
+	autoUpdateKey  = "auto-update"
+	updateDelayKey = "auto-update-delay"
+)
 
 // takeAutoUpdates comes AFTER the images are pinned, because a built image has no tag to follow.
 func (r *reader) takeAutoUpdates(services []project.Service) error {
 	for i, s := range services {
 		settings, _ := r.project.Services[s.Name].Extensions[extension].(map[string]any) // takeSettings refuses another type
 		value, isGiven := settings[autoUpdateKey]
+		delay, hasDelay := settings[updateDelayKey]
+		if hasDelay && !isGiven {
+			return fmt.Errorf("service %s: %s.%s needs %s", s.Name, extension, updateDelayKey, autoUpdateKey)
+		}
 		if !isGiven {
 			continue
+		}
+		if hasDelay {
+			parsed, err := span.WithDays(fmt.Sprint(delay))
+			if err != nil || parsed < 0 {
+				return fmt.Errorf("service %s: %s.%s takes a duration such as 0s, 10m or 3d", s.Name, extension, updateDelayKey)
+			}
+			services[i].AutoUpdateDelay = &parsed
 		}
 		schedule := cron.Normalize(fmt.Sprint(value))
 		if _, err := cron.Parse(schedule); err != nil {

@@ -1,6 +1,7 @@
 package composefile
 
 import (
+	"encoding/json"
 	"io"
 	"log"
 	"net/http"
@@ -144,4 +145,27 @@ func TestALookupGoesByTheNodesImage(t *testing.T) {
 	require.Equal(t, first.Content, lookUp().Content)
 	h.push("amd64=3", "arm64=3")
 	require.NotEqual(t, first.Content, lookUp().Content)
+}
+
+func TestTheDelayOfAnAutomaticUpdate(t *testing.T) {
+	take := func(settings string) ([]project.Service, error) {
+		r := readerOf(t, map[string]string{"compose.yaml": "services:\n  web: {image: a, x-corebox: {" + settings + "}}"})
+		loaded, err := r.read(t.Context())
+		require.NoError(t, err)
+		loaded.Services[0].Images = []project.Image{{Name: "a:1"}}
+		return loaded.Services, r.takeAutoUpdates(loaded.Services)
+	}
+	for text, want := range map[string]time.Duration{"0s": 0, "3d": 72 * time.Hour} {
+		services, err := take("auto-update: '@daily', auto-update-delay: " + text)
+		require.NoError(t, err)
+		stored, err := json.Marshal(services[0])
+		require.NoError(t, err)
+		s, err := project.ParseService(project.Pack(stored))
+		require.NoError(t, err)
+		require.Equal(t, &want, s.AutoUpdateDelay)
+	}
+	_, err := take("auto-update-delay: 1h")
+	require.ErrorContains(t, err, "needs auto-update")
+	_, err = take("auto-update: '@daily', auto-update-delay: soon")
+	require.ErrorContains(t, err, "takes a duration")
 }

@@ -102,9 +102,34 @@ func (d *daemon) isUnusedPort(v registrar.Verdict) bool {
 	return slices.Contains(l.UnusedPorts(), v.Name) && !l.HasWorked(portOf(v.Instance, labels).Service, v.Instance.Target)
 }
 
+// withoutTransfers removes the ports that Compose services open only for one client, unless all of a range has once been open.
+func (d *daemon) withoutTransfers(verdicts []registrar.Verdict) []registrar.Verdict {
+	declared, open := map[string][]uint16{}, map[string][]uint16{} // by container
+	for _, v := range d.registrar.Passing() {
+		open[v.Container.ID] = append(open[v.Container.ID], v.Instance.Target)
+	}
+	for _, v := range slices.Concat(d.registrar.Passing(), d.registrar.Failing()) {
+		if v.Instance.Protocol == service.TCP {
+			declared[v.Container.ID] = append(declared[v.Container.ID], v.Instance.Target)
+		}
+	}
+	transfers := map[string][]uint16{}
+	for id, ports := range declared {
+		transfers[id] = project.PortsForOneClient(ports, open[id])
+	}
+	return slices.DeleteFunc(verdicts, func(v registrar.Verdict) bool {
+		if !slices.Contains(transfers[v.Container.ID], v.Instance.Target) {
+			return false
+		}
+		labels := d.labelsOf(v.Container.ID)
+		l := projectdir.Local{Root: string(d.Root), Group: labels[project.GroupLabel]}
+		return isPresumed(v, labels) && !l.HasWorked(portOf(v.Instance, labels).Service, v.Instance.Target)
+	})
+}
+
 // noteWorkingPorts records the ports of Compose services that accept connections. A revision on trial may yet be reverted.
 func (d *daemon) noteWorkingPorts(onTrial []string) {
-	for _, v := range d.registrar.Passing() {
+	for _, v := range d.withoutTransfers(d.registrar.Passing()) {
 		labels := d.labelsOf(v.Container.ID)
 		l := projectdir.Local{Root: string(d.Root), Group: labels[project.GroupLabel]}
 		if !isPresumed(v, labels) || slices.Contains(onTrial, l.Group) {

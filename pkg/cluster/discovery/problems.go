@@ -17,7 +17,7 @@ import (
 // failures returns the services, templates and containers that do not work, by topic.
 func (d *daemon) failures() problems {
 	var found []finding.Finding
-	for _, v := range slices.DeleteFunc(d.registrar.Failing(), d.isUnusedPort) {
+	for _, v := range slices.DeleteFunc(d.withoutTransfers(d.registrar.Failing()), d.isUnusedPort) {
 		f := finding.Finding{Kind: finding.Check, Subject: finding.Subject{Name: v.Name}, Cause: v.Problem}
 		if v.ID != v.Name {
 			f.Name += " (" + v.ID + ")"

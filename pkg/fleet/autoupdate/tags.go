@@ -101,11 +101,11 @@ func (c tags) checkTag(ctx context.Context, group string, services, due []projec
 		return err
 	}
 	u := update{group: group, image: found.Image, isOnData: plan.HasTagOnData(group, services, first.Tag())}
-	if u.isOnData {
+	if isDelayed(group, services, first.Tag()) {
 		followers := followersOf(services, first.Tag())
 		c.noteLookup(followers, checks, found, now)
-		u.mayBegin = slices.ContainsFunc(due, func(s project.Service) bool {
-			return setsWindow(s, followers) && mayBegin(s, checks[s.Name], found, now)
+		u.isTooEarly = !slices.ContainsFunc(due, func(s project.Service) bool {
+			return setsWindow(s, followers) && mayBegin(s, checks[s.Name], found, delayOf(followers), now)
 		})
 		due = followers
 	}

@@ -39,8 +39,10 @@ type update struct {
 	group    string
 	services []string
 	image    project.Image
-	// isOnData says that it has to be a transaction. mayBegin is only for such an update.
-	isOnData, mayBegin bool
+	// isOnData says that it has to be a transaction.
+	isOnData bool
+	// isTooEarly says that its delay or its window holds it up.
+	isTooEarly bool
 }
 
 func (c tags) take(ctx context.Context, u update) error {
@@ -62,7 +64,7 @@ func (c tags) take(ctx context.Context, u update) error {
 	if why := p.WhyNotUnattended(); u.isOnData && why != "" {
 		return obstacle(project.Redact(why, project.HiddenOf("", change.Project.Services...)))
 	}
-	if u.isOnData && !u.mayBegin {
+	if u.isTooEarly {
 		return errTooEarly
 	}
 	if err := saveFirst(ctx, r, change, p); err != nil { // its public report cannot have the cause, which may quote the project

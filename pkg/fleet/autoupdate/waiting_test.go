@@ -19,13 +19,13 @@ func TestAnUpdateOnDataBeginsOnlyInItsWindowAndAfterADay(t *testing.T) {
 	three, found := time.Date(2027, 1, 4, 3, 0, 0, 0, time.UTC), project.Lookup{Content: "new"}
 	ripe := catalog.TagCheck{Candidate: "new", Age: 24 * time.Hour}
 	for after, want := range map[time.Duration]bool{-time.Minute: false, 0: true, 59 * time.Minute: true, 61 * time.Minute: false, 24 * time.Hour: true} {
-		require.Equal(t, want, mayBegin(nightly(), ripe, found, three.Add(after)), after)
+		require.Equal(t, want, mayBegin(nightly(), ripe, found, defaultDelay, three.Add(after)), after)
 	}
-	require.False(t, mayBegin(nightly(), catalog.TagCheck{Candidate: "new", Age: 23 * time.Hour}, found, three))
-	require.False(t, mayBegin(nightly(), ripe, project.Lookup{Content: "newer"}, three))
+	require.False(t, mayBegin(nightly(), catalog.TagCheck{Candidate: "new", Age: 23 * time.Hour}, found, defaultDelay, three))
+	require.False(t, mayBegin(nightly(), ripe, project.Lookup{Content: "newer"}, defaultDelay, three))
 	unreadable := nightly()
 	unreadable.AutoUpdate = "soon"
-	require.False(t, mayBegin(unreadable, ripe, found, three))
+	require.False(t, mayBegin(unreadable, ripe, found, defaultDelay, three))
 }
 
 func TestOnlyTheSameNewImageGainsAge(t *testing.T) {
@@ -60,10 +60,10 @@ func TestTheAgeOfAnImageIsNeverTooHigh(t *testing.T) {
 			}
 			var gained time.Duration
 			last, gained = last.next(found, now)
-			check = aged(check, found, gained)
+			check = aged(check, found, gained, defaultDelay)
 			require.LessOrEqual(t, check.Age, now.Sub(since), seed)
-			if content != "" && now.Sub(since) > 2*leastAge {
-				require.Equal(t, leastAge, check.Age, seed)
+			if content != "" && now.Sub(since) > 2*defaultDelay {
+				require.Equal(t, defaultDelay, check.Age, seed)
 				ripened++
 			}
 		}
@@ -82,4 +82,20 @@ func TestTheServicesWithDataSetTheWindowOfTheirTag(t *testing.T) {
 	require.True(t, setsWindow(site, []project.Service{site}))
 	require.False(t, setsWindow(site, []project.Service{site, withData}))
 	require.True(t, setsWindow(withData, []project.Service{site, withData}))
+}
+
+func TestTheOwnerChoosesTheDelay(t *testing.T) {
+	three, found := time.Date(2027, 1, 4, 3, 0, 0, 0, time.UTC), project.Lookup{Content: "new"}
+	for _, delay := range []time.Duration{time.Minute, 72 * time.Hour} {
+		s := nightly()
+		s.AutoUpdateDelay = &delay
+		followers := []project.Service{nightly(), s}
+		require.Equal(t, delay, delayOf(followers))
+		require.True(t, isDelayed("shop", followers, s.Tag()), "although it has no data")
+		almost := aged(catalog.TagCheck{Candidate: "new"}, found, delay-time.Second, delay)
+		require.False(t, mayBegin(s, almost, found, delay, three))
+		require.True(t, mayBegin(s, aged(almost, found, time.Second, delay), found, delay, three))
+	}
+	require.Equal(t, defaultDelay, delayOf([]project.Service{nightly()}))
+	require.False(t, isDelayed("shop", []project.Service{nightly()}, nightly().Tag()))
 }

@@ -20,7 +20,7 @@ func (s Service) UpdateConfig() UpdateConfig {
 // StartFirst is the order in which a new container starts before the old container stops.
 const StartFirst = "start-first"
 
-// StopFirst is the opposite order. Written out, it accepts downtime for the sake of a Transaction.
+// StopFirst is the opposite order. Written out, it asks for a Transaction for any change that can migrate data.
 const StopFirst = "stop-first"
 
 // WithDefaultOrder gives an order to a service that has no deploy.update_config.
@@ -37,6 +37,11 @@ func (s Service) WithDefaultOrder(order string) Service {
 // StartsFirst is false if something forbids that order, which a stored service may have all the same.
 func (s Service) StartsFirst() bool {
 	return s.UpdateConfig().Order == StartFirst && s.WhyOnlyOnce() == ""
+}
+
+// DeclinesDowntime reports whether the service's file has the order StartFirst.
+func (s Service) DeclinesDowntime() bool {
+	return s.StartsFirst() && (len(s.Routes) == 0 || s.IsOrderGiven)
 }
 
 // WhyOnlyOnce returns why two containers of a service cannot run beside each other, or "".

@@ -2,6 +2,7 @@ package project
 
 import (
 	"maps"
+	"time"
 
 	"github.com/corebox-os/corebox/pkg/model/codec"
 )
@@ -48,6 +49,10 @@ type Settings struct {
 	DeclaredTasks Tasks `json:"tasks,omitzero"`
 	// AutoUpdate is the schedule on which the service follows its image's tag.
 	AutoUpdate string `json:"auto-update,omitempty"`
+	// AutoUpdateDelay is how long the tag must have had a new image before the service takes it. It is nil for the default.
+	AutoUpdateDelay *time.Duration `json:"auto-update-delay,omitempty"`
+	// IsOrderGiven says that the file of a service with Routes has the order StartFirst, which is also its default.
+	IsOrderGiven bool `json:"order-given,omitempty"`
 	// EgressSettings take effect through a label. See Service.Egress.
 	EgressSettings EgressSettings `json:"egress,omitzero"`
 	// Routes lead to the service. Password is for all of them, unless a secret has it, and is stored with them.
@@ -67,6 +72,8 @@ type Settings struct {
 var settingsTable = []codec.Setting{
 	{Key: "tasks", Name: "x-corebox"},
 	{Key: "auto-update", Name: "x-corebox.auto-update", Restarts: codec.Dependents},
+	{Key: "auto-update-delay", Name: "x-corebox.auto-update-delay"},
+	{Key: "order-given", Name: "deploy.update_config.order"},
 	{Key: "egress", Name: "x-corebox-egress"},
 	{Key: "https", Name: "x-corebox.https", Restarts: codec.Dependents},
 	{Key: "owners", Name: "x-corebox-owners"},

@@ -6,7 +6,7 @@ import (
 	"time"
 )
 
-// LongestTransaction ends a transaction whose new version keeps working on its data, and never serves.
+// LongestTransaction ends a transaction whatever its timeout. It leaves time for the stop and the savepoint.
 const LongestTransaction = 24 * time.Hour
 
 // A Transaction is an upgrade that nobody can write to until it has been judged, so that its failure can take the data back
@@ -17,6 +17,9 @@ type Transaction struct {
 	// Timeout is how long the new version may show no sign of work before it serves.
 	Timeout time.Duration `json:"timeout"`
 }
+
+// Longest returns how long the new version may take to serve, however much it works.
+func (t Transaction) Longest() time.Duration { return 12 * t.Timeout }
 
 // IsQueue guesses from a service's name and its image, without the tag, whether it may hold jobs for other services.
 func IsQueue(service, image string) bool {

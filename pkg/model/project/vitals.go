@@ -23,9 +23,10 @@ const (
 
 // The values of Vitals.Problem that programs compare with. Other releases do too, so they never change.
 const (
-	WaitsForDeploy = "waits for the deploy" // the service is between two steps of one
-	NotStarted     = "has not started"
-	CannotStart    = "cannot start" // the engine has failed to start the container
+	WaitsForDeploy  = "waits for the deploy" // the service is between two steps of one
+	NotStarted      = "has not started"
+	CannotStart     = "cannot start"     // the engine has failed to start the container
+	KeepsRestarting = "keeps restarting" // a cause may follow
 )
 
 // Vitals are what a service does on one node. They have no hidden value, and no output of a container.

@@ -10,13 +10,15 @@ import (
 	"time"
 
 	"github.com/corebox-os/corebox/pkg/base/drainer"
+	"github.com/corebox-os/corebox/pkg/base/lists"
 	"github.com/corebox-os/corebox/pkg/box/projectdir"
+	"github.com/corebox-os/corebox/pkg/model/project"
 )
 
 // This file decides which of the ports that Compose services publish need a listener after a trial: those that have had one.
 
 // closedPorts returns the IDs of the groups' TCP ports that accept no connection although their checks may pass.
-// A container's own health check, for one, passes for all its ports alike.
+// A container's own health check, for one, passes for all its ports alike. A port that is open for one client counts as closed.
 func closedPorts(ctx context.Context, groups []string, results []drainer.Result) (ids []string) {
 	dialer := net.Dialer{Timeout: time.Second}
 	for _, r := range results {
@@ -30,6 +32,22 @@ func closedPorts(ctx context.Context, groups []string, results []drainer.Result)
 			continue
 		}
 		_ = conn.Close() // connecting was the test
+	}
+	return append(ids, portsOfTransfers(results)...)
+}
+
+// portsOfTransfers returns the IDs of the open ports that Compose services have only for one client.
+func portsOfTransfers(results []drainer.Result) (ids []string) {
+	for _, r := range results {
+		if !r.Presumed || r.Problem != "" {
+			continue
+		}
+		own := lists.Filter(results, func(other drainer.Result) bool { return isSameService(r, other) })
+		open := lists.Filter(own, func(other drainer.Result) bool { return other.Problem == "" })
+		target := func(r drainer.Result) uint16 { return r.Port.Target }
+		if slices.Contains(project.PortsForOneClient(lists.Map(own, target), lists.Map(open, target)), r.Port.Target) {
+			ids = append(ids, r.ID)
+		}
 	}
 	return ids
 }

@@ -102,3 +102,9 @@ func TestAPortThatHasEverWorkedStillCounts(t *testing.T) {
 	require.NoError(t, trial([]drainer.Result{closed, off}, closed, off), "a broken service that stays blocks no other")
 	require.Equal(t, []string{"web-8443"}, l.UnusedPorts(), "and remains a problem")
 }
+
+func TestAPortThatIsOpenForOneClientCountsAsClosed(t *testing.T) {
+	transfer := openPort("web-101", 101, 101)
+	results := []drainer.Result{openPort("web", 21, 21), closedPort("web-100", 100, 100), transfer, closedPort("web-102", 102, 102)}
+	require.Equal(t, []string{transfer.ID}, closedPorts(t.Context(), []string{"shop"}, results))
+}

@@ -75,6 +75,8 @@ var admitted = map[string]string{
 	"inspect POST /v1/groups/{group}/preview":          writers,
 	"inspect POST /v1/groups/{group}/reapply":          writers,
 	"inspect POST /v1/groups/{group}/repair":           writers,
+	"inspect GET /v1/groups/{group}/wait":              writers,
+	"inspect POST /v1/groups/{group}/open":             writers,
 	"inspect POST /v1/groups/{group}/back-up":          writers,
 	"inspect POST /v1/groups/{group}/transfer":         operators,
 	"inspect POST /v1/groups/{group}/delete-leftovers": operators,

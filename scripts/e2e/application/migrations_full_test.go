@@ -38,6 +38,20 @@ func TestUpgradesUnderWriters(t *testing.T) {
 	})
 }
 
+// TestUpgradesOfSitesThatAnswerEarlyOrElsewhere has the shapes of TestUpgradesUnderWriters that decide when a new version works.
+func TestUpgradesOfSitesThatAnswerEarlyOrElsewhere(t *testing.T) {
+	sequence.Replay(t, func(t *testing.T) sequence.World {
+		o := newNotesNodes(t, 1)
+		o.pushRestic()
+		o.Check(os.Mkdir(o.Nodes[0].Dir+"/var/snapshots", 0o700))
+		return newShelf(o, o.Nodes[0], "/var/snapshots")
+	}, `
+		a new moving logging; b new ranged stateless
+		a upgrade good; b upgrade busy
+		a upgrade busy; b upgrade good
+	`)
+}
+
 // composedNotes is notesProject for plain Compose.
 const composedNotes = `
 services:

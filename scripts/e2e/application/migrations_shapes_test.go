@@ -20,9 +20,9 @@ const (
 	checked = "checked"
 	// proxied gives the services domains.
 	proxied = "proxied"
-	// withoutVolume takes the volume from app. It keeps its data in the service db, which no variable names, and asks for stop-first.
+	// withoutVolume takes the volume from app. It keeps its data in the service db, which no variable names.
 	withoutVolume = "stateless"
-	// following is withoutVolume with no stop-first, and app follows its tag.
+	// following is withoutVolume, and app follows its tag.
 	following = "following"
 	// fetching adds a worker that changes with app. It fetches mail from outside, stores it, and acknowledges it.
 	fetching = "fetching"
@@ -34,6 +34,12 @@ const (
 	anonymous = "anonymous"
 	// crowded has the data on a disk without space for a second copy of the attachments, which each migration changes.
 	crowded = "crowded"
+	// logging has app log each request, also the node's own, among its data.
+	logging = "logging"
+	// moving has each version publish another port of its container, and leave one that the image still declares.
+	moving = "moving"
+	// ranged publishes a range of ports, of which app opens one for its first client.
+	ranged = "ranged"
 )
 
 func (s shape) Has(trait string) bool { return slices.Contains(s, trait) }
@@ -51,13 +57,15 @@ services:
   app:
     image: {{.Image}}
     restart: always
-    environment: {STORAGE: {{.Storage}}, INNER: "{{.Has "inner"}}", JOURNAL: "{{.Has "unmounted"}}"}
-    {{if not (.Has "inner")}}ports: ["0.0.0.0:{{.AppPort}}:7000"]{{end}}
+    environment: {STORAGE: {{.Storage}}, INNER: "{{.Has "inner"}}", JOURNAL: "{{.Has "unmounted"}}",
+      LOG: "{{.Has "logging"}}", PORT: {{.SitePort}}, TRANSFERS: "{{.Has "ranged"}}"}
+    ports: [
+      {{if not (.Has "inner")}}"0.0.0.0:{{.AppPort}}:{{.SitePort}}",{{end}}
+      {{if .Has "ranged"}}"0.0.0.0:2{{.Number}}0-2{{.Number}}3:7100-7103"{{end}}
+      ]
     {{if .Has "checked"}}healthcheck: {test: [CMD, notebook, send], interval: {{.CheckInterval}}}{{end}}
     {{if .HasDatabase}}depends_on: [db]{{else}}volumes: [{{.Mount}}]{{end}}
-    deploy:
-      <<: *home
-      {{if and .HasDatabase (not (.Has "following"))}}update_config: {order: stop-first}{{end}}
+    deploy: *home
     x-corebox: {
       {{if and (.Has "proxied") (not (.Has "inner"))}}https: "app.{{.Name}}.test:7000",{{end}}
       {{if .Has "unmounted"}}disposable: [/app/data],{{end}}
@@ -97,8 +105,8 @@ volumes: {data: }
 
 type notesFile struct {
 	shape
-	Name, Node, Image, Storage, Mount, Mailbox, CheckInterval string
-	Version, AppPort, WebPort                                 int
+	Name, Node, Image, Storage, Mount, Mailbox, CheckInterval, Number string
+	Version, AppPort, WebPort, SitePort                               int
 }
 
 const (
@@ -132,6 +140,10 @@ func (n *notes) release(migration string) {
 	file := notesFile{
 		shape: n.shape, Name: n.name, Node: n.home.Name, Image: n.image(), Storage: "remote", Mount: "data:/data",
 		Mailbox: n.mailbox, CheckInterval: n.checkInterval, Version: n.pushed, AppPort: n.appPort, WebPort: n.webPort,
+		SitePort: 7000, Number: fmt.Sprintf("%03d", n.appPort%1000),
+	}
+	if n.shape.Has(moving) && !n.shape.Has(inner) && !n.shape.Has(following) {
+		config.ExposedPorts["7001/tcp"], file.SitePort = struct{}{}, 7000+n.pushed
 	}
 	if !n.shape.HasDatabase() {
 		config.Volumes, file.Storage = setOf("/data"), "local"

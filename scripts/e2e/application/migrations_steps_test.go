@@ -115,7 +115,7 @@ func (s *shelf) Next(random *rand.Rand) string {
 func (s *shelf) nextApplications(random *rand.Rand) string {
 	s.upgrades = 0
 	if len(s.deck) < atOnce {
-		s.deck = []string{withoutVolume, following, fetching, inner, unmounted, anonymous, crowded, proxied}
+		s.deck = []string{withoutVolume, following, fetching, inner, unmounted, anonymous, crowded, proxied, logging, moving, ranged, checked}
 		random.Shuffle(len(s.deck), func(i, j int) { s.deck[i], s.deck[j] = s.deck[j], s.deck[i] })
 	}
 	var parts []string
@@ -124,7 +124,7 @@ func (s *shelf) nextApplications(random *rand.Rand) string {
 	}
 	for i, first := range s.deck[:atOnce] {
 		traits := []string{first}
-		for _, trait := range []string{checked, proxied, withoutVolume, fetching, inner, unmounted} {
+		for _, trait := range []string{checked, proxied, withoutVolume, fetching, inner, unmounted, logging, moving, ranged} {
 			if trait != first && random.IntN(5) == 0 {
 				traits = append(traits, trait)
 			}
@@ -139,16 +139,16 @@ func (s *shelf) nextApplications(random *rand.Rand) string {
 
 func (s *shelf) nextUpgrade(random *rand.Rand, n *notes) string {
 	s.isSound[n.name] = !s.isSound[n.name]
-	migrations := "crash late late hang broken"
+	migrations := "crash late busy busy hang broken"
 	switch {
 	case n.shape.Has(following): // a sound version would only wait for its day
-		return n.name + " publish " + anyOf(random, "crash late")
+		return n.name + " publish " + anyOf(random, "crash late busy")
 	case s.isSound[n.name] && n.shape.Has(crowded): // the index of a slow one would not fit
 		migrations = "good"
 	case s.isSound[n.name]:
 		migrations = "good good good slow"
 	case n.shape.Has(inner) && !n.shape.Has(checked): // nothing shows that such a version is broken
-		migrations = "crash late late hang"
+		migrations = "crash late busy hang"
 	}
 	return n.name + " upgrade " + anyOf(random, migrations)
 }
@@ -282,6 +282,8 @@ func (a *attempt) reviewUpgrade(ended time.Time) error {
 		return sequence.Violated("exit 0 after a failed migration", a.ending())
 	case !hasSucceeded && isSound && isWatched:
 		return sequence.Violated("failed good upgrade", a.ending())
+	case isSound && !a.shape.Has(fetching) && strings.Contains(output, "was still busy"): // only a worker has work while it is closed
+		return sequence.Violated("good upgrade kept waiting", output)
 	}
 
 	patience := commandPatience

@@ -96,6 +96,11 @@ func (c *Client) open(ctx context.Context, applications ...string) (*catalog.Cat
 	return groups, nil
 }
 
+// OpenNow opens an application that an upgrade keeps closed, with the new version.
+func (c *Client) OpenNow(ctx context.Context, name string) error {
+	return c.runner().OpenNow(ctx, name)
+}
+
 // Close ends what plans have opened. Their changes cannot run afterwards.
 func (c *Client) Close() { c.reader().Close() }
 

@@ -9,6 +9,8 @@ import (
 	"github.com/corebox-os/corebox/pkg/app/client/nodeapi"
 	"github.com/corebox-os/corebox/pkg/app/store/judge"
 	"github.com/corebox-os/corebox/pkg/base/clock"
+	"github.com/corebox-os/corebox/pkg/base/span"
+	"github.com/corebox-os/corebox/pkg/control/rollout"
 	"github.com/corebox-os/corebox/pkg/model/project"
 )
 
@@ -22,6 +24,7 @@ func (r *Reader) Follow(ctx context.Context, name string, replacesData bool, say
 	finished := map[string]time.Time{} // the last run that is known to have completed
 	waiting := waits{}
 	services, nodes := 0, r.expected
+	hasSettled := false // some node has begun its settle time
 	look := func(ctx context.Context, isSilent bool) {
 		early := r.inquire(ctx, name, nodes)
 		defer early.cancel()
@@ -29,6 +32,7 @@ func (r *Reader) Follow(ctx context.Context, name string, replacesData bool, say
 		for _, f := range all {
 			services, nodes = len(f.Goal().Services), f.liveNodes()
 			for node, vitals := range completeOnes(&f, "vitals", r.vitals(ctx, early, nodes, nodeapi.VitalsQuery{Group: f.Name})) {
+				hasNews := false
 				for _, v := range vitals {
 					subject, progress := node+"/"+v.Service, f.describeProgress(node, v)
 					isNews := said[subject] != progress && progress != ""
@@ -43,11 +47,16 @@ func (r *Reader) Follow(ctx context.Context, name string, replacesData bool, say
 					}
 					if isNews && !isSilent && !v.IsWaiting() {
 						sayStep(subject + ": " + progress)
+						hasNews = true
 					}
 					said[subject] = progress
 					if waiting.isDue(subject, v, f.Now) {
 						say(subject + ": " + f.describeWait(v, r.Words, replacesData))
 					}
+				}
+				if line := DescribeSettling(f.Target); line != "" && hasNews && !hasSettled && f.isSettling(vitals) {
+					say(node + ": " + line)
+					hasSettled = true
 				}
 			}
 		}
@@ -58,6 +67,20 @@ func (r *Reader) Follow(ctx context.Context, name string, replacesData bool, say
 	last, cancel := context.WithTimeout(context.WithoutCancel(ctx), storeTimeout)
 	defer cancel()
 	look(last, false)
+}
+
+// DescribeSettling returns the line of progress for a revision's settle time, or "" if that is too short to wonder about.
+func DescribeSettling(r rollout.Revision) string {
+	if r.Settle < 3*time.Second {
+		return ""
+	}
+	return "checking for " + span.Format(r.Settle) + " that the services keep working"
+}
+
+// isSettling takes the vitals of one node. A transaction has its settle time after its rollout.
+func (f facts) isSettling(vitals []project.Vitals) bool {
+	isUnready := func(v project.Vitals) bool { return v.Problem != "" || v.Running > v.Wanted }
+	return f.Phase == rollout.Rolling && !f.IsTransaction && !slices.ContainsFunc(vitals, isUnready)
 }
 
 // describeProgress returns "" for a service that has no container just now, although the revision does not stop it.

@@ -93,7 +93,7 @@ func (c *Catalog) MovedTags(ctx context.Context, name string) (all []finding.Fin
 			next := s.WithImage(found.Image)
 			f.Cause, f.Remedy = "its tag has moved to "+plan.DescribeImage(next), adviseOnTag(p, next, checks[s.Name].HasTried(s, found), c.failedWith(ctx, name, next))
 			if c.willUpdateData(ctx, p, s, found, checks[s.Name]) {
-				f.Remedy = finding.Suggest("auto-update takes that once the tag has had it for a day, and %s at once", finding.Appctl("deploy", "", "--pull"))
+				f.Remedy = finding.Suggest("auto-update takes that once the tag has had it for a day, or for its auto-update-delay, and %s at once", finding.Appctl("deploy", "", "--pull"))
 			}
 		}
 		if f.Cause != "" {

@@ -7,6 +7,7 @@ import (
 
 	"github.com/corebox-os/corebox/pkg/app/backup/transfer"
 	"github.com/corebox-os/corebox/pkg/app/console"
+	"github.com/corebox-os/corebox/pkg/box/entrance"
 	"github.com/corebox-os/corebox/pkg/cluster/relay"
 	"github.com/corebox-os/corebox/pkg/control/upgrades"
 	"github.com/corebox-os/corebox/pkg/model/project"
@@ -79,6 +80,8 @@ var (
 	Visits          = Route[Group, project.FreshVisit]{Pattern: "GET /v1/groups/{group}/visits", Role: Deployer, Grace: 5 * time.Second} // the proxy may be on any node
 	Foresee         = Route[GroupWith[project.Outline], project.OutlineReply]{Pattern: "POST /v1/groups/{group}/foresee", Role: DeployerOnTrial, Grace: time.Minute}
 	Repair          = Route[Group, project.Verdict]{Pattern: "POST /v1/groups/{group}/repair", Role: DeployerOnHost, Grace: time.Minute}
+	Wait            = Route[Group, entrance.Wait]{Pattern: "GET /v1/groups/{group}/wait", Role: DeployerOnHost}
+	OpenNow         = Route[Group, None]{Pattern: "POST /v1/groups/{group}/open", Role: DeployerOnHost, Event: "open"}
 	DeleteLeftovers = Route[GroupWith[[]string], project.Stored]{Pattern: "POST /v1/groups/{group}/delete-leftovers", Role: Operator, Event: "delete-leftovers", Grace: time.Second} // by path
 	Transfer        = Route[Group, None]{Pattern: "POST /v1/groups/{group}/transfer", Role: Operator, Protocol: transfer.Protocol}
 	BackUp          = Route[Group, None]{Pattern: "POST /v1/groups/{group}/back-up", Role: DeployerOnHost, Protocol: transfer.Protocol}

@@ -54,6 +54,7 @@ func (c Cluster) Findings(groups []rollout.Status) (all []finding.Finding) {
 		all = append(all, judge.Node(n.Name, n.Status)...)
 	}
 	all = judge.WithExposuresOfGroups(judge.WithoutStoppedDomains(all, groups))
+	all = judge.WithUpgrades(all, groups, time.Now())
 	all = append(all, judge.Following(c.followed, groups)...)
 	return slices.Concat(all, judge.Groups(groups, c.imageWarnings), judge.Sites(groups, c.proxyReports), judge.NotBack(groups, c.notBack), c.Upgrades.Findings(), c.expiring, c.alertFindings())
 }

@@ -2,14 +2,19 @@ package plan
 
 import (
 	"net/netip"
+	"slices"
 	"testing"
+	"time"
 
 	"github.com/stretchr/testify/require"
 
 	"github.com/corebox-os/corebox/pkg/model/project"
 )
 
-const stopFirst = `{"update_config": {"order": "stop-first"}}`
+const (
+	stopFirst  = `{"update_config": {"order": "stop-first"}}`
+	startFirst = `{"update_config": {"order": "start-first"}}`
+)
 
 // updateOfSite returns the facts of a change of a service without data, which its node would replace without downtime.
 func updateOfSite(now, next Service, others ...Service) Facts {
@@ -46,17 +51,28 @@ func TestWhichServicesAreDatabasesOfASite(t *testing.T) {
 	}
 }
 
-func TestAChangeOfASiteBesideItsDatabaseIsATransactionOnlyUnattendedOrOnRequest(t *testing.T) {
+func TestAChangeOfASiteBesideItsDatabaseIsATransactionUnlessItDeclines(t *testing.T) {
 	web := func(image string, pairs ...string) Service { return service("web", image, pairs...) }
 	plain := updateOfSite(web("1"), web("2"), database("1"))
 	asking := func(next Service) Facts { return updateOfSite(web("1"), next, database("1")) }
+	site := func(isOrderGiven bool) Service {
+		s := web("2", "deploy", startFirst)
+		s.Routes, s.IsOrderGiven = []project.Route{{Host: "shop.test"}}, isOrderGiven
+		return s
+	}
 	for name, test := range map[string]struct {
 		f             Facts
 		i             Intent
 		isTransaction bool
 	}{
 		"auto-update":            {plain, Intent{Verb: AutoUpdate}, true},
-		"by hand":                {plain, Intent{Verb: Deploy}, false},
+		"by hand":                {plain, Intent{Verb: Deploy}, true},
+		"by a commit":            {plain, Intent{Verb: Apply}, true},
+		"a rollback":             {plain, Intent{Verb: Rollback}, false},
+		"only a variable":        {asking(web("1", "environment", `{"A": "b"}`)), Intent{Verb: Deploy}, false},
+		"start-first":            {asking(web("2", "deploy", startFirst)), Intent{Verb: Deploy}, false},
+		"the default of https":   {asking(site(false)), Intent{Verb: Deploy}, true},
+		"https, start-first":     {asking(site(true)), Intent{Verb: Deploy}, false},
 		"stop-first":             {asking(web("2", "deploy", stopFirst)), Intent{Verb: Deploy}, true},
 		"and another variable":   {asking(web("1", "deploy", stopFirst, "environment", `{"A": "b"}`)), Intent{Verb: Deploy}, true},
 		"and only a label":       {asking(web("1", "deploy", stopFirst, "labels", `{"a": "b"}`)), Intent{Verb: Deploy}, false},
@@ -76,12 +92,45 @@ func TestAChangeOfASiteBesideItsDatabaseIsATransactionOnlyUnattendedOrOnRequest(
 			require.NotContains(t, kindsOf(p), MayMigrate, name)
 		}
 	}
-	require.Contains(t, textsOf(plain, MayMigrate)[0], "'order: stop-first'")
-	require.Empty(t, savedFirst(Make(plain, Intent{Verb: Deploy})), "that would stop the database")
+	require.Empty(t, savedFirst(Make(asking(web("2", "deploy", startFirst)), Intent{Verb: Deploy})), "that would stop the database")
 
-	spread := asking(web("2", "deploy", stopFirst).on("n1", "n2"))
+	spread := asking(web("2").on("n1", "n2"))
 	require.Empty(t, savedFirst(Make(spread, Intent{Verb: Deploy})), "nothing stops for a transaction that cannot be")
-	require.NotContains(t, textsOf(asking(web("2").on("n1", "n2")), MayMigrate)[0], "stop-first")
+	require.Contains(t, textsOf(spread, NoWayBack)[0], "because its services run on n1 and n2")
+	require.Contains(t, textsOf(updateOfSite(web("1"), web("2"), service("db", "1").keeping(rows)), NoWayBack)[0], "because it has no backups")
+}
+
+func TestThePlanOfATransactionNamesAllThatStopsAndForHowLong(t *testing.T) {
+	f := updateOfSite(service("web", "1"), service("web", "2"), database("1"))
+	f.Wanted.Revision.Timeout = 5 * time.Minute
+	p := Make(f, Intent{Verb: Deploy})
+	require.ElementsMatch(t, []Risk{{Kind: Downtime, Service: "web"}, {Kind: Downtime, Service: "db"}}, p.Risks)
+	require.Equal(t, "is replaced, with downtime", p.Lines[0].Text)
+	require.Contains(t, p.Steps[len(p.Steps)-1].Text(), "for up to 5m, or 1h while a migration makes progress")
+}
+
+func TestWhoUsesTheDatabase(t *testing.T) {
+	const awaitsWeb, namesDB = `{"web": {"condition": "service_started"}}`, `{"DATABASE_URL": "postgres://db:5432/shop"}`
+	web := service("web", "1", "environment", namesDB).joining("front")
+	for name, test := range map[string]struct {
+		other Service
+		uses  bool
+	}{
+		"a known proxy":            {service("traefik", "1"), false},
+		"any program in front":     {service("gate", "1", "depends_on", awaitsWeb), false},
+		"that names the site":      {service("gate", "1", "environment", `{"UPSTREAM": "http://web:80"}`), false},
+		"a worker behind the site": {service("worker", "1", "depends_on", awaitsWeb, "environment", namesDB), true},
+		"a proxy that names it":    {service("nginx", "1", "environment", namesDB), true},
+		"one that says nothing":    {service("shop", "1"), true},
+	} {
+		users := usersOfDatabases(state("", web, database("1").joining("front"), test.other.joining("front")))
+		require.Equal(t, test.uses, slices.Contains(State{Services: users}.names(), test.other.Name), name)
+	}
+}
+
+func TestASiteThatDeclinesDowntimeSpeaksForItsWorker(t *testing.T) {
+	f := updateOfSite(service("worker", "1"), service("worker", "2"), database("1"), service("web", "1", "deploy", startFirst))
+	require.Zero(t, Make(f, Intent{Verb: Deploy}).Transaction)
 }
 
 func TestADatabaseThatTheNodeHasSeenRulesATransactionOut(t *testing.T) {

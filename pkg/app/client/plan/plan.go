@@ -46,8 +46,8 @@ type Step struct {
 	Action   Action
 	Services []string
 	Nodes    []string
-	// IsTransaction is for RollOut. See Plan.Transaction.
-	IsTransaction bool
+	// Transaction is for RollOut. See Plan.Transaction.
+	Transaction project.Transaction
 
 	// The rest is for SaveFirst.
 

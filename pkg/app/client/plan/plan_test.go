@@ -237,7 +237,7 @@ func TestRisksComeFromTheStatesWhateverTheVerb(t *testing.T) {
 	} {
 		for _, verb := range allVerbs() {
 			p := Make(test.facts, Intent{Verb: verb, Overrides: test.overrides})
-			if verb == AutoUpdate && name == "a client of a database is upgraded" { // nobody watches it, so it is a transaction
+			if slices.Contains([]Verb{AutoUpdate, Deploy, Apply}, verb) && name == "a client of a database is upgraded" { // which is a transaction
 				require.Equal(t, "n1", p.Transaction.Node)
 				require.Equal(t, []Kind{Downtime}, kindsOf(p))
 				continue

@@ -86,7 +86,7 @@ const (
 	NodeRisk        // that the planner of the node in Object has found; Detail continues the name of the Service
 	DataDiscarded   // with a container, which has the paths in Object in no mount; Detail is its node
 	Irreversible    // a step that no revert undoes; Detail says why
-	MayMigrate      // another image starts that can reach the data of the services in Object; Detail may suggest a transaction
+	MayMigrate      // another image starts that can reach the data of the services in Object
 	NoWayBack       // a failed upgrade leaves the data as the new version has made it; Detail says why
 	ReplicationEnds // of a database; Detail continues the name of its Service
 	DataGivenUp     // Detail is the node on which it stays

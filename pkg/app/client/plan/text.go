@@ -10,6 +10,7 @@ import (
 
 	"github.com/dustin/go-humanize/english"
 
+	"github.com/corebox-os/corebox/pkg/base/span"
 	"github.com/corebox-os/corebox/pkg/model/advice"
 	"github.com/corebox-os/corebox/pkg/model/project"
 )
@@ -67,8 +68,8 @@ func (r Risk) Text(words advice.Words, application string) string {
 	case ScaledToZero:
 		return service + " has no container left" + r.textOfOwnClients()
 	case MayMigrate:
-		const format = "%s gets another image, which may migrate the data of %s, or not understand it; a rollback takes no data back; %s"
-		return strings.TrimSuffix(fmt.Sprintf(format, service, r.Object, r.Detail), "; ")
+		const format = "%s gets another image, which may migrate the data of %s, or not understand it; a rollback takes no data back"
+		return fmt.Sprintf(format, service, r.Object)
 	case DataStranded:
 		const format = "%s has the data of %s, %s of %s; %s takes it elsewhere first; " +
 			"after the removal, run 'sudo nodectl leave' there and add it again under the same name; if the node is lost, "
@@ -203,8 +204,10 @@ func (s Step) Text() string {
 	switch {
 	case s.Action == SaveFirst && s.Took > 0:
 		return fmt.Sprintf("backs up %s first, which took %v last time", services, max(time.Second, s.Took.Round(time.Second)))
-	case s.Action == RollOut && s.IsTransaction:
-		return "is closed until the new version works; if that fails, the old version comes back with its data on the node; writes to outside servers stay"
+	case s.Action == RollOut && s.Transaction.Node != "":
+		const format = "is closed until the new version works, for up to %s, or %s while a migration makes progress; " +
+			"if that fails, the old version comes back with its data on the node; writes to outside servers stay"
+		return fmt.Sprintf(format, span.Format(s.Transaction.Timeout), span.Format(s.Transaction.Longest()))
 	}
 	return map[Action]string{
 		SaveFirst:    "backs up " + services + " first",

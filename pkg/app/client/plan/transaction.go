@@ -22,10 +22,18 @@ func (p Plan) asTransaction(f Facts, i Intent, first Step) Plan {
 		wanted, _ := f.Wanted.Find(name)
 		return goesDown(f, wanted, nil)
 	})
-	if !stopsData && !f.closesForClient(i) {
-		return p.suggestingTransaction(f, i)
+	isAskedFor := stopsData || f.isAskedToClose(i)
+	if !isAskedFor && !f.closesByDefault(i) {
+		return p
 	}
-	if !f.IsRevision || len(first.Services) == 0 || len(f.Arrivals) > 0 || f.Now.Name != f.Wanted.Name {
+	if !f.IsRevision || len(f.Arrivals) > 0 || f.Now.Name != f.Wanted.Name {
+		return p
+	}
+	if !isAskedFor && !couldBeTransaction(f, i) {
+		p.Risks = append(p.Risks, Risk{Kind: NoWayBack, Detail: whyNoTransaction(f, i)})
+		return p
+	}
+	if len(first.Services) == 0 {
 		return p
 	}
 	if why := obstacleToTransaction(f, i, first); why != "" {
@@ -34,22 +42,30 @@ func (p Plan) asTransaction(f Facts, i Intent, first Step) Plan {
 	}
 	p.Transaction = project.Transaction{Node: f.Wanted.nodes()[0], Revision: f.Wanted.Revision.Number, Timeout: f.Wanted.Revision.Timeout}
 	p.Risks = slices.DeleteFunc(p.Risks, func(r Risk) bool { return r.Kind == Irreversible || r.Kind == MayMigrate })
-	p.Lines = withoutIrreversible(p.Lines)
+	p.Risks = append(p.Risks, furtherDowntime(f, p.Risks)...)
+	p.Lines = linesOfTransaction(p.Lines)
 	for at, step := range p.Steps {
-		p.Steps[at].Optional, p.Steps[at].IsTransaction = nil, step.Action == RollOut
+		p.Steps[at].Optional = nil
+		if step.Action == RollOut {
+			p.Steps[at].Transaction = p.Transaction
+		}
 	}
 	return p
 }
 
-// suggestingTransaction tells whoever deploys a client of a database how to get a way back, if there would be one.
-func (p Plan) suggestingTransaction(f Facts, i Intent) Plan {
-	for at, r := range p.Risks {
-		wanted, _ := f.Wanted.Find(r.Service)
-		if r.Kind == MayMigrate && i.Verb == Deploy && f.changesClient(wanted) && couldBeTransaction(f, i) {
-			p.Risks[at].Detail = "'order: stop-first' in its deploy.update_config closes the site meanwhile, so that a failure takes the data back"
+// furtherDowntime names the services that only a transaction stops: those that would hand over, and the unchanged writers of data.
+func furtherDowntime(f Facts, known []Risk) (all []Risk) {
+	for _, wanted := range f.Wanted.Services {
+		now, _ := f.Now.Find(wanted.Name)
+		isReplaced := slices.ContainsFunc(f.stepsOf(wanted.Name), func(step project.Step) bool { return step.Action == project.Replace })
+		storage := wanted.RedisStorage()
+		writes := len(wanted.WrittenData()) > 0 && (storage == nil || !storage.IsCache())
+		isKnown := slices.ContainsFunc(known, func(r Risk) bool { return r.Kind == Downtime && r.Service == wanted.Name })
+		if now.KeepsRunning() && wanted.KeepsRunning() && (isReplaced || writes) && !isKnown {
+			all = append(all, Risk{Kind: Downtime, Service: wanted.Name, Detail: describeClients(f.needsFor(wanted.Name))})
 		}
 	}
-	return p
+	return all
 }
 
 // willCloseForClient reports whether a change of a client is a transaction. Its backup may then stop services.
@@ -59,9 +75,21 @@ func willCloseForClient(f Facts, i Intent) bool {
 
 // couldBeTransaction reports whether nothing is in the way of one, if the backup before it may stop the site.
 func couldBeTransaction(f Facts, i Intent) bool {
+	return f.IsRevision && len(f.Arrivals) == 0 && whyNoTransaction(f, i) == ""
+}
+
+// whyNoTransaction is obstacleToTransaction for a change whose backup is not planned yet.
+func whyNoTransaction(f Facts, i Intent) string {
 	all := Step{Services: f.Now.NamesWhere(func(s Service) bool { return s.Tasks().Backup != nil })}
-	isSavedFirst := len(all.Services) > 0 && !i.NoBackup && !f.Wanted.declinesBackupFirst()
-	return f.IsRevision && len(f.Arrivals) == 0 && isSavedFirst && obstacleToTransaction(f, i, all) == ""
+	switch {
+	case len(all.Services) == 0:
+		return "it has no backups"
+	case i.NoBackup:
+		return "of --no-backup"
+	case f.Wanted.declinesBackupFirst():
+		return "of x-corebox.backup-before-deploy"
+	}
+	return obstacleToTransaction(f, i, all)
 }
 
 // refusalOfInterruption keeps another change from ending a transaction by accident. That would cut its migration short, and the
@@ -195,17 +223,21 @@ func foreignDatabase(f Facts, s Service) string {
 	return ""
 }
 
-// withoutIrreversible returns the lines of nodes that do not know yet that a failure takes their steps back.
-func withoutIrreversible(lines []Line) []Line {
+// linesOfTransaction corrects the lines of nodes that do not know yet that the old containers stop first, and that a failure
+// takes their steps back.
+func linesOfTransaction(lines []Line) []Line {
 	lines = slices.Clone(lines)
 	for at, line := range lines {
-		if line.Step == nil || line.Step.Irreversible == "" {
+		if line.Step == nil {
 			continue
 		}
 		step := *line.Step
 		step.Irreversible = ""
 		lines[at].Step = &step
 		lines[at].Text, _, _ = strings.Cut(line.Text, project.CannotBeUndone)
+		if step.Action == project.Replace && !step.Downtime {
+			lines[at].Text, step.Downtime = "is replaced, with downtime", true
+		}
 	}
 	return lines
 }

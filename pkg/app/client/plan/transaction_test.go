@@ -32,9 +32,8 @@ func TestAnUpgradeThatStopsItsDataIsATransaction(t *testing.T) {
 	require.NotZero(t, Make(f.planning("n1", "web", found(cache, true)), i).Transaction, "the service does not count that place as data")
 
 	for name, p := range map[string]Plan{
-		"--no-backup":     Make(f, Intent{Verb: Deploy, NoBackup: true}),
-		"no backups":      Make(upgradeOf(service("db", "1").keeping(rows), service("db", "2").keeping(rows)), i),
-		"only its client": Make(change(list(database("1"), web), list(database("1"), service("web", "2"))), i),
+		"--no-backup": Make(f, Intent{Verb: Deploy, NoBackup: true}),
+		"no backups":  Make(upgradeOf(service("db", "1").keeping(rows), service("db", "2").keeping(rows)), i),
 	} {
 		require.Zero(t, p.Transaction, name)
 		require.NotContains(t, kindsOf(p), NoWayBack, name)

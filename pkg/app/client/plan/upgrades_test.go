@@ -70,7 +70,9 @@ func TestWhichChangesAreUpgrades(t *testing.T) {
 func TestAnAdditionalBackupStopsNothingAndNamesWhatItLeavesOut(t *testing.T) {
 	plain := service("db", "1").keeping(rows)
 	db := plain.inheriting(project.Backup{})
-	upgrade := func(db Service) Facts { return change(list(db, service("web", "1")), list(db, service("web", "2"))) }
+	upgrade := func(db Service) Facts {
+		return change(list(db, service("web", "1")), list(db, service("web", "2", "deploy", startFirst)))
+	}
 	last := func(b LastBackup) func(*Facts) {
 		return func(f *Facts) { f.LastBackups = map[string]LastBackup{"db": b} }
 	}
@@ -188,7 +190,7 @@ func TestDataThatNeedsAStopIsSavedIfItsSiteStopsAnyway(t *testing.T) {
 		return s
 	}
 	files := func(image string) Service { return service("web", image).keeping(cache) }
-	web := func(image string) Service { return public(service("web", image)) }
+	web := func(image string) Service { return public(service("web", image, "deploy", startFirst)) }
 	admin, stops := public(service("admin", "1")), project.Step{Downtime: true}
 	for name, test := range map[string]struct {
 		facts   Facts

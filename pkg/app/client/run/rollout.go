@@ -75,11 +75,16 @@ func (j job) conclude(ctx context.Context, r rollout.Revision, isNew bool) error
 	}
 	stopProgress := j.showProgress(ctx)
 	defer stopProgress()
+	stopWait := j.showWait(ctx)
 	result, last, failure := j.follow(ctx, j.name, r.Number, !isNew)
+	stopWait()
 	if failure == nil && r.Digest == "" {
 		j.removeImages(ctx, j.name)
 	}
 	if failure == nil && j.plan.Transaction.Node != "" { // its turn has had no settle time, which would have been downtime
+		if line := appstatus.DescribeSettling(r); line != "" {
+			j.sayf("%s: is open; %s", j.name, line)
+		}
 		clock.Sleep(ctx, r.Settle)
 		last = nil // which is old by now
 	}

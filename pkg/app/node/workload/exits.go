@@ -87,7 +87,7 @@ func (n Node) describeLoop(c container.InspectResponse) string {
 	cause := n.lastExit(c.ID)
 	isPresumed := cause == "" && c.State.OOMKilled // which is about any process, at any time of the run
 	if cause == outOfMemory || isPresumed {
-		return "keeps restarting, because it runs out of memory"
+		return project.KeepsRestarting + ", because it runs out of memory"
 	}
-	return "keeps restarting"
+	return project.KeepsRestarting
 }

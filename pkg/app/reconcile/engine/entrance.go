@@ -22,6 +22,9 @@ func (e *Engine) DrainEntrance(ctx context.Context) error {
 	if entrance.IsClosed(e.Local) {
 		return nil
 	}
+	if err := entrance.ForgetWait(e.Local); err != nil {
+		return err
+	}
 	if err := e.awaitOneOffs(ctx); err != nil {
 		return err
 	}
@@ -57,6 +60,10 @@ func (e *Engine) OpenEntrance(ctx context.Context) error {
 }
 
 func (e *Engine) SetHalted(isHalted bool) error { return entrance.SetHalted(e.Local, isHalted) }
+
+func (e *Engine) SetWait(w entrance.Wait) error { return entrance.SetWait(e.Local, w) }
+
+func (e *Engine) IsAskedToOpen() bool { return entrance.IsAskedToOpen(e.Local) }
 
 // setEntrance writes nothing that is already stored, because the way back has to work on a full disk.
 func (e *Engine) setEntrance(ctx context.Context, s entrance.State) (err error) {

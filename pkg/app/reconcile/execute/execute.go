@@ -78,13 +78,16 @@ type run struct {
 
 	// The rest is for transactions.
 
-	progress *health.Progress          // nil outside its trial, and on the way to its savepoint
-	activity map[string]state.Activity // at the last sample, by container
-	overdue  []string                  // the containers whose health checks have no retries left
-	visits   map[page]visits
-	rests    map[containerRun]*health.Rest
-	crashes  map[containerRun]condition.Finding // the verdicts on the crashes before a run
-	lackedAt map[string]time.Time               // by service, when it last did not serve
+	progress  *health.Progress          // nil outside its trial, and on the way to its savepoint
+	activity  map[string]state.Activity // at the last sample, by container
+	overdue   []string                  // the containers whose health checks have no retries left
+	visits    map[page]visits
+	probedFor time.Duration                      // how long the pages have taken to respond since the last sample
+	awaited   condition.Finding                  // by the last wait
+	lastLines []string                           // for entrance.Wait
+	isSilent  map[string]bool                    // for each new service that has answered, whether it has neither a port nor a health check
+	crashes   map[containerRun]condition.Finding // the verdicts on the crashes before a run
+	lackedAt  map[string]time.Time               // by service, when it last did not serve
 
 	crashedWrites map[string]crashedWrites // by container
 }
@@ -93,7 +96,7 @@ func (e Executor) newRun(p decide.Plan, record state.Record) *run {
 	return &run{
 		Executor: e, plan: p, record: record,
 		probes: map[containerRoute]probe{}, deadlockedAt: map[string]time.Time{}, visits: map[page]visits{},
-		rests: map[containerRun]*health.Rest{}, crashes: map[containerRun]condition.Finding{}, lackedAt: map[string]time.Time{},
+		isSilent: map[string]bool{}, crashes: map[containerRun]condition.Finding{}, lackedAt: map[string]time.Time{},
 		crashedWrites: map[string]crashedWrites{},
 	}
 }

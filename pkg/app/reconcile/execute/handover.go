@@ -56,6 +56,8 @@ func (u update) handOver(waits context.Context, h state.Handover) (err error) {
 		if err != nil {
 			return cannotStart(err)
 		}
+		sockets, _ := u.Host.Sockets(ctx, h.Old) // without them, all its ports count
+		_, before = health.Lasting(sockets, before)
 	}
 	overlaps := u.Order == spec.StartFirst && oldRuns
 	if !overlaps {

@@ -37,6 +37,7 @@ type Observer interface {
 	Probe(ctx context.Context, c *state.Container) (passes bool, err error)
 	// Output returns a container's last lines, redacted, or "" if they cannot be had.
 	Output(ctx context.Context, c *state.Container) string
+	OutputSince(ctx context.Context, c *state.Container, since time.Time) string
 	// CheckOutput returns what a container's last health check has printed, redacted and marked, if it has failed.
 	CheckOutput(c *state.Container) string
 	// LastExit returns the exit code and the output of a container's last exit, as far as they can be had.
@@ -128,6 +129,9 @@ type Entrance interface {
 	Contacts(ctx context.Context) (entrance.Contacts, error)
 	// SetHalted keeps all containers from starting, also by their restart policies. OpenEntrance ends that too.
 	SetHalted(isHalted bool) error
+	// SetWait tells the owner why the project is still closed, and IsAskedToOpen reports whether the owner wants no more waiting.
+	SetWait(entrance.Wait) error
+	IsAskedToOpen() bool
 }
 
 // A Savepoint keeps the data of a project as it was at one time. Each method may be repeated, also after a power cut.

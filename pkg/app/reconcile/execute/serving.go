@@ -10,6 +10,7 @@ import (
 	"github.com/corebox-os/corebox/pkg/app/reconcile/health"
 	"github.com/corebox-os/corebox/pkg/app/reconcile/spec"
 	"github.com/corebox-os/corebox/pkg/app/reconcile/state"
+	"github.com/corebox-os/corebox/pkg/base/lists"
 	"github.com/corebox-os/corebox/pkg/box/httpprobe"
 	"github.com/corebox-os/corebox/pkg/model/condition"
 	"github.com/corebox-os/corebox/pkg/model/project"
@@ -56,13 +57,23 @@ func (r *run) servedBy(ctx context.Context, s spec.Service, c *state.Container) 
 	if err != nil {
 		return state.Served{}, err
 	}
-	served := state.Served{IsServer: sockets.IsServer(), Open: sockets.Open, Digest: s.Digest, Command: s.Command}
+	served := state.Served{IsServer: sockets.IsServer(), Digest: s.Digest, Command: s.Command, WasBusy: r.isAlwaysBusy(ctx, c)}
 	served.IsUndeclared = len(sockets.Open) > 0 && len(sockets.Serving()) == 0 && !sockets.SharesSocket
-	if activity, err := r.Host.Activity(ctx, c); err == nil { // otherwise it has just exited
-		served.WasBusy = health.IsAlwaysBusy(activity, r.Host.Now().Sub(c.StartedAt))
-	}
-	served.Ports, err = r.Host.Ports(ctx, c)
+	ports, err := r.Host.Ports(ctx, c)
+	served.Open, served.Ports = health.Lasting(sockets, ports)
 	return served, err
+}
+
+// isAlwaysBusy also looks at the present, because the start of a young container outweighs the rest of its run.
+func (r *run) isAlwaysBusy(ctx context.Context, c *state.Container) bool {
+	const moment = time.Second
+	before, err := r.Host.Activity(ctx, c)
+	if err != nil || !health.IsBusy(before, r.Host.Now().Sub(c.StartedAt)) { // after an error, it has just exited
+		return false
+	}
+	r.Host.Sleep(ctx, moment)
+	after, err := r.Host.Activity(ctx, c)
+	return err == nil && health.IsBusy(after.Since(before), moment)
 }
 
 func hasRoute(s spec.Service, port uint16) bool {
@@ -71,21 +82,32 @@ func hasRoute(s spec.Service, port uint16) bool {
 
 func pageAt(l state.Listener) project.Route { return project.Route{Host: "localhost", Port: l.Port} }
 
-// lacks judges the services that the transaction has changed, and those that worked before it.
-func (r *run) lacks(ctx context.Context, status state.Status, except []string) (all []health.Lack) {
+// judged returns the services that the transaction has changed, and those that worked before it.
+func (r *run) judged(except []string) []spec.Service {
 	t := r.record.Transaction
-	for _, s := range r.plan.Services {
+	return lists.Filter(r.plan.Services, func(s spec.Service) bool {
 		isNew := t.MayGoOn() && s.Changed
 		rests := t.MayGoOn() && slices.Contains(t.Resting, s.Name)
-		if s.Once || rests || slices.Contains(except, s.Name) || !isNew && !slices.Contains(r.record.Trial.Healthy, s.Name) {
-			continue
-		}
-		if l := r.lackOf(ctx, status, s); l.Problem != "" {
+		isLeftOut := s.Once || rests || slices.Contains(except, s.Name)
+		return !isLeftOut && (isNew || slices.Contains(r.record.Trial.Healthy, s.Name))
+	})
+}
+
+// lacks returns what keeps some services from answering.
+func (r *run) lacks(ctx context.Context, status state.Status, services []spec.Service) (all []health.Lack) {
+	var starting []health.Lack // the others may be waiting for their migrations
+	for _, s := range services {
+		l := r.lackOf(ctx, status, s)
+		switch {
+		case l.Problem != "":
 			all = append(all, l)
+		case r.isSilent[s.Name] && slices.ContainsFunc(status.Containers.Of(s.Name), r.progress.MayBeStarting):
+			l.Problem, l.IsAwaited = "has not finished starting", true
+			starting = append(starting, l)
 		}
 	}
 	if len(all) > 0 {
-		return all
+		return append(all, starting...)
 	}
 	return r.probeBystanders(ctx, status)
 }
@@ -112,14 +134,14 @@ func (r *run) lackOf(ctx context.Context, status state.Status, s spec.Service) h
 			break
 		}
 		if l.Problem == "" {
-			l = r.lackOfContainer(ctx, status, s, c)
+			l = r.lackOfContainer(ctx, s, c)
 			continue
 		}
 		if l.Final || c.Condition != condition.Starting {
 			continue
 		}
 		// Its health check may fail for the very error that its visitors get.
-		if own := r.lackOfContainer(ctx, status, s, c); own.Status == http.StatusInternalServerError {
+		if own := r.lackOfContainer(ctx, s, c); own.Status == http.StatusInternalServerError {
 			l = own
 		}
 	}
@@ -127,7 +149,7 @@ func (r *run) lackOf(ctx context.Context, status state.Status, s spec.Service) h
 	return l
 }
 
-func (r *run) lackOfContainer(ctx context.Context, status state.Status, s spec.Service, c *state.Container) health.Lack {
+func (r *run) lackOfContainer(ctx context.Context, s spec.Service, c *state.Container) health.Lack {
 	t := r.record.Transaction
 	before, hasPredecessor := t.Served[s.Name]
 	ports, err := r.Host.Ports(ctx, c)
@@ -153,11 +175,12 @@ func (r *run) lackOfContainer(ctx context.Context, status state.Status, s spec.S
 	if l := r.visit(ctx, s, c, ports); l.Problem != "" {
 		return l
 	}
-	if !t.MayGoOn() || !slices.Contains(t.Changed, s.Name) || c.Condition == condition.Starting {
+	if r.progress == nil || !slices.Contains(t.Changed, s.Name) || c.Condition == condition.Starting {
 		return health.Lack{}
 	}
 	hasEvidence := c.Health != nil || len(s.Routes) > 0 || health.ShowsItsStart(before, hasPredecessor, sockets)
-	f := r.hasStarted(ctx, status, c, hasEvidence)
+	r.isSilent[s.Name] = !hasEvidence
+	f := r.judgeCrashes(ctx, c)
 	return health.Lack{Finding: f, IsBroken: f.Final}
 }
 
@@ -199,7 +222,7 @@ type visits struct {
 	first, last time.Time
 }
 
-// request asks often at first, and later so rarely that its requests do not pass for work. It delays a verdict by a tenth at most.
+// request asks often at first, and later more rarely. It delays a verdict by a tenth at most.
 func (r *run) request(ctx context.Context, c *state.Container, route project.Route, patience time.Duration) httpprobe.Response {
 	key, now := page{containerRoute{c.ID, route.Name()}, route.Port, c.StartedAt.UnixNano()}, r.Host.Now()
 	v, isKnown := r.visits[key]
@@ -211,6 +234,9 @@ func (r *run) request(ctx context.Context, c *state.Container, route project.Rou
 		v.Response, _ = r.Host.Request(ctx, c, route, patience) // an error is no answer
 		v.last = r.Host.Now()
 		r.visits[key] = v
+		if v.Status != project.NoResponse { // a request that hangs causes no work
+			r.probedFor += v.last.Sub(now)
+		}
 	}
 	return v.Response
 }

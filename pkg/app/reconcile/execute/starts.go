@@ -7,11 +7,13 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/dustin/go-humanize/english"
+
 	"github.com/corebox-os/corebox/pkg/app/reconcile/health"
 	"github.com/corebox-os/corebox/pkg/app/reconcile/spec"
 	"github.com/corebox-os/corebox/pkg/app/reconcile/state"
+	"github.com/corebox-os/corebox/pkg/base/lists"
 	"github.com/corebox-os/corebox/pkg/model/condition"
-	"github.com/corebox-os/corebox/pkg/model/project"
 )
 
 // This file finds out whether the start of a new container has ended well. Many programs migrate their data as they start.
@@ -32,7 +34,8 @@ func (r *run) noteSockets(ctx context.Context) {
 			continue
 		}
 		if sockets, err := r.Host.Sockets(ctx, c); err == nil { // otherwise it has just exited
-			addReplica(all, c.Service, state.Served{Open: sockets.Open, Digest: r.facts.Record.Settled[c.Service].Digest})
+			open, _ := health.Lasting(sockets, nil)
+			addReplica(all, c.Service, state.Served{Open: open, Digest: r.facts.Record.Settled[c.Service].Digest})
 		}
 	}
 	maps.DeleteFunc(all, func(_ string, served state.Served) bool { return len(served.Open) == 0 })
@@ -64,62 +67,83 @@ func (r *run) noteDoubt(format string, args ...any) {
 	}
 }
 
-// hasStarted is the last condition for a new container of a transaction. With evidence, a port or a health check has shown the end of its start.
-func (r *run) hasStarted(ctx context.Context, status state.Status, c *state.Container, hasEvidence bool) condition.Finding {
-	if f := health.HasKeptRunning(c, status.Now); f.Problem != "" && hasEvidence {
+// A goal returns the zero value once it is reached.
+type goal = func(state.Status) condition.Finding
+
+// atRest is the one rule for "it works". Its goal is reached when some services answer, then do no work while nothing probes
+// them, and then still answer.
+func (r *run) atRest(ctx context.Context, services []string, answer goal) goal {
+	stillBusy := condition.Finding{Problem: "answers, but is still busy"}
+	var rest health.Rest
+	var runs string // since which the services have answered
+	return r.unlessOpened(func(status state.Status) condition.Finding {
+		hasAnswered := runs != "" && runs == runsOf(status, services)
+		if hasAnswered && rest.IsDue(r.Host.Now()) {
+			r.sample(ctx)
+		}
+		if hasAnswered {
+			if hasEnded, _ := rest.HasEnded(); !hasEnded {
+				return stillBusy
+			}
+			clear(r.visits)
+		}
+		f := answer(status)
+		started := lists.Filter(services, r.isNewAndAnswers)
+		switch {
+		case f.Problem != "", len(started) == 0:
+			runs = ""
+			return f
+		case !hasAnswered:
+			rest, runs = r.beginRest(ctx, started, rest.Since.IsZero()), runsOf(status, services)
+			return stillBusy
+		}
+		if _, isBusy := rest.HasEnded(); isBusy {
+			r.noteDoubt("service %s was still busy when the application opened, and a migration that fails now does not go back", english.WordSeries(started, "or"))
+		}
 		return f
-	}
-	if !hasEvidence && !r.hasComeToRest(ctx, status, c) {
-		return condition.Finding{Problem: "has not finished starting", IsAwaited: true}
-	}
-	return r.judgeCrashes(ctx, c)
-}
-
-func (r *run) hasComeToRest(ctx context.Context, status state.Status, c *state.Container) bool {
-	if r.awaitsServer(ctx, status, c) { // its own start may begin only then
-		delete(r.rests, runOf(c))
-		return false
-	}
-	rest := r.rests[runOf(c)]
-	if rest == nil {
-		rest = &health.Rest{WasBusy: r.record.Transaction.Served[c.Service].WasBusy, Timeout: r.plan.Transaction().Timeout}
-		r.rests[runOf(c)] = rest
-	}
-	hasEnded, _ := rest.HasEnded()
-	if hasEnded || !rest.IsDue(status.Now) {
-		return hasEnded
-	}
-	look, err := r.lookForRest(ctx, status, c)
-	if err != nil { // it has just exited, or boxd is restarting
-		return false
-	}
-	rest.Note(look)
-	if c.Restarts == 0 { // the rest has limits of its own
-		r.renewDeadline()
-	}
-	hasEnded, isBusy := rest.HasEnded()
-	if isBusy {
-		r.noteDoubt("service %s was still busy when the application opened; if it migrates as it starts, give it a healthcheck", c.Service)
-	}
-	return hasEnded
-}
-
-func isDatabase(s spec.Service) bool {
-	return project.RoleOf(s.Name, s.Image.Repository(), nil) == project.DatabaseRole
-}
-
-// mayNeed reports whether a service may wait for another, or do its work there. It is never true in both directions.
-func mayNeed(client, server spec.Service) bool {
-	return client.DependsOn(server.Name) || isDatabase(server) && !isDatabase(client) && !server.DependsOn(client.Name)
-}
-
-// awaitsServer reports whether a changed server that a container may need is still starting. A worker that was held back is an exception:
-// it runs that early only if the servers wait for it.
-func (r *run) awaitsServer(ctx context.Context, status state.Status, c *state.Container) bool {
-	client, _ := r.plan.Find(c.Service)
-	return !r.wasHeldBack(c.Service) && slices.ContainsFunc(r.plan.Services, func(server spec.Service) bool {
-		return server.Changed && !server.Once && mayNeed(client, server) && r.isOpening(ctx, status, server)
 	})
+}
+
+func (r *run) isNewAndAnswers(service string) bool {
+	_, isKnown := r.isSilent[service]
+	return isKnown
+}
+
+// beginRest gives only the first rest more time, because services that answer now and then must not extend the downtime.
+func (r *run) beginRest(ctx context.Context, started []string, isFirst bool) health.Rest {
+	r.sample(ctx) // which has all that the probes have caused
+	rest := health.Rest{Progress: r.progress, Since: r.progress.SampledAt()}
+	rest.IsSilent = slices.ContainsFunc(started, func(name string) bool { return r.isSilent[name] })
+	rest.WasBusy = slices.ContainsFunc(r.plan.Services, func(s spec.Service) bool {
+		return r.mayMigrate(s.Name) && r.record.Transaction.Served[s.Name].WasBusy
+	})
+	if isFirst {
+		r.progress.Renew(rest.Since.Add(health.RestMargin))
+		r.Deadline = r.progress.Deadline()
+	}
+	return rest
+}
+
+// runsOf changes when a container of some services starts, exits or changes its health.
+func runsOf(status state.Status, services []string) (runs string) {
+	for _, c := range status.Containers {
+		if slices.Contains(services, c.Service) {
+			runs += fmt.Sprintln(runOf(c), c.Condition)
+		}
+	}
+	return runs
+}
+
+// unlessOpened takes a goal for reached once the owner has asked to open the application, unless the new version has failed.
+func (r *run) unlessOpened(reach goal) goal {
+	return func(status state.Status) condition.Finding {
+		f := reach(status)
+		if f.Problem == "" || f.Final || r.progress == nil || !r.Host.IsAskedToOpen() {
+			return f
+		}
+		r.noteDoubt("the application was opened on request, before its new version was seen to work")
+		return condition.Finding{}
+	}
 }
 
 // isOpening reports whether a container of a service has not passed its health check, or has not opened its ports.
@@ -130,30 +154,12 @@ func (r *run) isOpening(ctx context.Context, status state.Status, s spec.Service
 	})
 }
 
-func (r *run) lookForRest(ctx context.Context, status state.Status, c *state.Container) (look health.Look, err error) {
-	look = health.Look{At: r.Host.Now(), Output: r.Host.Output(ctx, c), Stamp: r.Host.Stamp(r.record.Transaction.Paths)}
-	client, _ := r.plan.Find(c.Service)
-	for _, other := range status.Containers.Active() {
-		s, isWanted := r.plan.Find(other.Service)
-		if !isWanted || len(s.Data) == 0 || slices.Contains(r.record.Transaction.Changed, s.Name) && !mayNeed(client, s) {
-			continue
-		}
-		activity, err := r.Host.Activity(ctx, other)
-		if err != nil {
-			return look, err
-		}
-		look.Databases.CPU, look.Databases.Bytes = look.Databases.CPU+activity.CPU, look.Databases.Bytes+activity.Bytes
-	}
-	look.Own, err = r.Host.Activity(ctx, c)
-	return look, err
-}
-
 // awaitFirstReplica lets one new container of a transaction migrate alone. Of two that race, one often crashes, and that would look
 // like a failed migration. It gives up on a container that waits, as for its peers.
 func (u update) awaitFirstReplica(ctx context.Context, first *state.Container) {
 	began := u.Host.Now()
 	whileItWorks := func() bool { return !u.progress.HasStalledSince(began, u.Host.Now()) && u.wait() }
-	u.await(ctx, whileItWorks, func(status state.Status) condition.Finding {
+	answers := func(status state.Status) condition.Finding {
 		f, c := health.Replica(status, u.trial(), first, true), status.Containers.Find(first.ID)
 		switch {
 		case c == nil || !c.IsActive || c.Restarts > 0: // that is for the verdict
@@ -161,6 +167,10 @@ func (u update) awaitFirstReplica(ctx context.Context, first *state.Container) {
 		case f.Problem != "":
 			return f
 		}
-		return u.lackOfContainer(ctx, status, u.Service, c).Finding
-	})
+		return u.lackOfContainer(ctx, u.Service, c).Finding
+	}
+	last := u.await(ctx, whileItWorks, u.unlessOpened(answers))
+	if last.Problem == "" && u.isSilent[u.Service.Name] {
+		u.await(ctx, whileItWorks, u.atRest(ctx, []string{u.Service.Name}, answers))
+	}
 }

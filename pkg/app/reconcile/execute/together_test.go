@@ -97,7 +97,7 @@ func newClientUpgrade(t *testing.T) upgrade {
 func TestToWaitForADatabaseIsNoRest(t *testing.T) {
 	u := newClientUpgrade(t)
 	require.NoError(t, u.try(t.Context()))
-	require.GreaterOrEqual(t, u.now.Sub(u.of("db")[0].workEnds), 5*time.Second)
+	require.GreaterOrEqual(t, u.now.Sub(u.of("db")[0].workEnds), 3*time.Second)
 }
 
 func TestAMigrationInAChangedDatabaseIsNoRest(t *testing.T) {

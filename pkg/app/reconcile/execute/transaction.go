@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"slices"
 	"time"
 
 	"github.com/corebox-os/corebox/pkg/app/reconcile/decide"
@@ -142,14 +141,16 @@ func (r *run) newVerdict() *health.Verdict {
 	return &health.Verdict{Request: r.plan.Request, Progress: r.progress}
 }
 
-// awaitVerdict returns what the new version lacks, or the zero value once all but some services serve.
+// awaitVerdict returns what the new version lacks, or the zero value once all but some services work.
 func (r *run) awaitVerdict(ctx context.Context, wait waiter, verdict *health.Verdict, except []string) condition.Finding {
-	return r.await(ctx, wait, func(status state.Status) condition.Finding {
+	services := r.judged(except)
+	names := lists.Map(services, func(s spec.Service) string { return s.Name })
+	return r.await(ctx, wait, r.atRest(ctx, names, func(status state.Status) condition.Finding {
 		r.noteLacks(status.Now, nil, except)
-		lacks := r.lacks(ctx, status, except)
+		lacks := r.lacks(ctx, status, services)
 		r.noteLacks(status.Now, lacks, except)
 		return verdict.Of(status, lacks)
-	})
+	}))
 }
 
 // failureOfVersion takes the result of awaitVerdict.
@@ -253,7 +254,7 @@ func (e Executor) reopen(ctx context.Context, request spec.Request) error {
 	end := r.record.Transaction
 	last := r.await(ctx, wait, func(status state.Status) condition.Finding {
 		end.Return.Replaced = r.replacedServices(status)
-		return verdict.Of(status, r.lacks(ctx, status, nil))
+		return verdict.Of(status, r.lacks(ctx, status, r.judged(nil)))
 	})
 	end.Return.Lack = health.Sentence(condition.Finding{Want: last.Want, Problem: last.Problem})
 	end.Step, end.Served, end.Before, end.Old = state.Undone, nil, nil, nil
@@ -262,7 +263,7 @@ func (e Executor) reopen(ctx context.Context, request spec.Request) error {
 
 // followProgress makes the deadline follow the work of the new version.
 func (r *run) followProgress(waits context.Context) {
-	r.progress = &health.Progress{Timeout: r.plan.Transaction().Timeout, Began: r.Host.Now()}
+	r.progress = &health.Progress{Transaction: r.plan.Transaction(), Began: r.Host.Now()}
 	r.activity, r.Deadline = map[string]state.Activity{}, r.progress.Deadline()
 	r.Host = hookWatcher{r.Host, r, waits}
 }
@@ -304,35 +305,4 @@ func (h hookWatcher) Start(ctx context.Context, c *state.Container) error {
 	}
 	h.run.changed() // a sample may have looked before the start
 	return <-result
-}
-
-// sample counts what it cannot read as no work.
-func (r *run) sample(ctx context.Context) {
-	status, err := r.look(ctx)
-	if err != nil {
-		return
-	}
-	t := r.record.Transaction
-	s := health.Sample{At: r.Host.Now(), Stamp: r.Host.Stamp(t.Paths)}
-	for _, c := range status.Containers {
-		if !c.Condition.Runs() || health.IsInCrashLoop(c, status.Now) {
-			continue
-		}
-		now, err := r.Host.Activity(ctx, c)
-		before, isKnown := r.activity[c.ID]
-		isNew := slices.Contains(t.Changed, c.Service)
-		if err == nil && (isKnown || isNew) {
-			work := now.Since(before)
-			s.CPU, s.Bytes = s.CPU+work.CPU, s.Bytes+work.Bytes
-		}
-		if err == nil {
-			r.activity[c.ID] = now
-		}
-		if isNew {
-			s.Output += r.Host.Output(ctx, c)
-		}
-		s.IsStarting = s.IsStarting || c.Condition == condition.Starting && !slices.Contains(r.overdue, c.ID)
-	}
-	r.progress.Note(s)
-	r.Deadline = r.progress.Deadline()
 }

@@ -46,6 +46,10 @@ type gate struct {
 	isFollower    func(*box) bool // whether a replica leaves its port to the leader
 	keepsRetired  bool            // the engine cannot remove them
 
+	output        func(*box) string // at each look
+	wait          entrance.Wait
+	isAskedToOpen bool
+
 	paths        []string
 	sealed       map[string]directory
 	acknowledged [roles]int
@@ -300,7 +304,7 @@ func newUpgrade(t *testing.T, edit func(*file)) upgrade {
 func sickDatabase(f *file) { f[db].version, f[db].flaw = 2, sick }
 
 func TestAMigrationGetsTimeWhileItWorks(t *testing.T) {
-	const duration = 20 * timeout
+	const duration = 10 * timeout
 	slow := func(f *file) { f[db].version, f[migrate].duration = 2, duration }
 	u := newUpgrade(t, slow)
 	u.activity = func(b *box) state.Activity {

@@ -112,7 +112,8 @@ func (u update) awaitTurn(ctx context.Context) error {
 			u.noteProven(ctx, d.Name)
 			continue
 		}
-		last := u.await(ctx, wait, func(status state.Status) condition.Finding { return health.Healthy(status, u.trial(), d.Name) })
+		isHealthy := func(status state.Status) condition.Finding { return health.Healthy(status, u.trial(), d.Name) }
+		last := u.await(ctx, wait, u.unlessOpened(isHealthy))
 		switch {
 		case last.Problem == "":
 			u.noteProven(ctx, d.Name)

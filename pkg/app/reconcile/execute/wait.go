@@ -88,6 +88,9 @@ func (r *run) await(ctx context.Context, wait waiter, goal func(state.Status) co
 				last = f
 			}
 		}
+		if last.Problem != "" {
+			r.awaited = last
+		}
 		if last.Problem == "" || last.Final || !wait() {
 			return last
 		}

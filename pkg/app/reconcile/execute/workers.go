@@ -53,17 +53,23 @@ func (r *run) judgeServers(ctx context.Context, wait waiter) (cutOff []string, e
 
 // awaitCutOff waits until some workers have started, or have crashed.
 func (r *run) awaitCutOff(ctx context.Context, wait waiter, workers []string) {
-	r.await(ctx, wait, func(status state.Status) (starting condition.Finding) {
-		for _, s := range r.plan.Services {
-			if !slices.Contains(workers, s.Name) {
-				continue
-			}
-			r.lackedAt[s.Name] = status.Now
-			if l := r.lackOf(ctx, status, s); l.Problem != "" && !l.Final && !health.HasCrashed(status, s.Name) {
+	haveStarted := r.atRest(ctx, workers, func(status state.Status) (starting condition.Finding) {
+		for _, name := range workers {
+			s, _ := r.plan.Find(name)
+			if l := r.lackOf(ctx, status, s); l.Problem != "" && !l.Final && !health.HasCrashed(status, name) {
 				starting = l.Finding
 			}
 		}
 		return starting
+	})
+	r.await(ctx, wait, func(status state.Status) condition.Finding {
+		for _, name := range workers {
+			r.lackedAt[name] = status.Now
+		}
+		if !slices.ContainsFunc(workers, func(name string) bool { return !health.HasCrashed(status, name) }) {
+			return condition.Finding{}
+		}
+		return haveStarted(status)
 	})
 }
 

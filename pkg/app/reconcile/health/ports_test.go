@@ -27,6 +27,7 @@ func TestWhichPortsANewContainerHasToOpen(t *testing.T) {
 		"moved, and still starting":    {open: "4000/tcp", declared: "3000/tcp", idle: portPatience - 1, lacks: "3000"},
 		"moved":                        {open: "4000/tcp", declared: "3000/tcp", idle: portPatience, givesUp: "3000"},
 		"moved, but still published":   {open: "4000/tcp", declared: "3000/tcp", published: "3000/tcp", idle: time.Hour, lacks: "3000"},
+		"it serves as its file says":   {open: "4000/tcp", declared: "3000/tcp 4000/tcp", published: "4000/tcp"},
 		"moved by its image":           {open: "4000/tcp", declared: "3000/tcp 4000/tcp", digest: "old", idle: portPatience, givesUp: "3000"},
 		"a new port for metrics":       {open: "4000/tcp", declared: "3000/tcp", digest: "old", idle: time.Hour, lacks: "3000"},
 		"a random port":                {open: "41234/tcp", declared: "3000/tcp", digest: "new", idle: time.Hour, lacks: "3000"},
@@ -40,6 +41,16 @@ func TestWhichPortsANewContainerHasToOpen(t *testing.T) {
 	}
 	lack, _ := Opens(before, state.Sockets{Open: []string{"4000/tcp"}, Declared: []string{"3000/tcp"}}, spec.Service{Service: &project.Service{}, Exposed: []string{"3000"}}, time.Hour)
 	require.NotEmpty(t, lack.Problem, "the file exposes it")
+	routed := spec.Service{Service: &project.Service{Routes: []project.Route{{Port: 4000}}}}
+	lack, _ = Opens(before, state.Sockets{Open: []string{"4000/tcp"}, Declared: []string{"3000/tcp"}}, routed, 0)
+	require.Zero(t, lack, "its domain has followed it")
+}
+
+func TestAPortThatIsOpenForOneClientDoesNotLast(t *testing.T) {
+	sockets := state.Sockets{Open: []string{"21/tcp", "101/tcp", "9100/tcp"}, Declared: []string{"21/tcp", "100/tcp", "101/tcp", "102/tcp"}}
+	open, listeners := Lasting(sockets, []state.Listener{{Port: 21, Accepts: true}, {Port: 101, Accepts: true}})
+	require.Equal(t, []string{"21/tcp", "9100/tcp"}, open)
+	require.Equal(t, []state.Listener{{Port: 21, Accepts: true}}, listeners)
 }
 
 func TestOnlyADeclaredPortOfThePredecessorShowsAStart(t *testing.T) {

@@ -6,7 +6,6 @@ import (
 	"slices"
 	"strings"
 	"time"
-	"unicode"
 
 	"github.com/moby/moby/api/types/container"
 
@@ -17,8 +16,7 @@ import (
 	"github.com/corebox-os/corebox/pkg/model/project"
 )
 
-// This file tells a new version that is slow from one that has failed, during a transaction. Its site is closed meanwhile,
-// so each wait is downtime. See docs/adr/0214-slow-or-failed.md.
+// This file decides which faults of a new version end its transaction at once. See docs/adr/0214-slow-or-failed.md.
 
 const (
 	// crashLoop is how many crashes make a failure, once the service's servers are up.
@@ -28,119 +26,6 @@ const (
 	// errorPatience is how long a site may respond with 500. Other errors, such as 503, say that it is not ready.
 	errorPatience = 30 * time.Second
 )
-
-// A Sample is what an application has done since the previous Sample.
-type Sample struct {
-	At             time.Time
-	state.Activity        // of all its containers that do not keep crashing
-	Output         string // the last lines of its new containers
-	Stamp          string // of its data
-	IsStarting     bool   // some health check has retries left
-}
-
-// Progress turns samples into the time by which a new version has to serve.
-type Progress struct {
-	Timeout time.Duration
-	Began   time.Time
-
-	last     Sample
-	lines    seenLines
-	deadline time.Time
-	busyAt   time.Time
-	workedAt time.Time // of the last sign of work on the data, however weak
-}
-
-// A sign of work gives a new version its timeout anew. The weaker the sign, the earlier it stops counting, as a multiple of the timeout.
-const (
-	spinningFor = 4  // it uses the CPU, as an endless loop does too
-	stirringFor = 12 // it changes its data, says something new, or its health check allows more time
-)
-
-// Deadline is never earlier than it was.
-func (p *Progress) Deadline() time.Time {
-	if first := p.Began.Add(p.Timeout); p.deadline.Before(first) {
-		return first
-	}
-	return p.deadline
-}
-
-// Renew gives the timeout anew, after a step of the upgrade has ended.
-func (p *Progress) Renew(now time.Time) {
-	if next := now.Add(p.Timeout); next.After(p.deadline) {
-		p.deadline = next
-	}
-}
-
-// IsDue reports whether it is time for the next Sample.
-func (p *Progress) IsDue(now time.Time) bool {
-	return now.Sub(p.lastAt()) >= min(5*time.Second, p.Timeout/4)
-}
-
-func (p *Progress) lastAt() time.Time {
-	if p.last.At.IsZero() {
-		return p.Began
-	}
-	return p.last.At
-}
-
-// Note takes the next Sample.
-func (p *Progress) Note(s Sample) {
-	interval := s.At.Sub(p.lastAt())
-	computes, usesDisk := isComputing(s.Activity, interval), isUsingDisk(s.Activity, interval)
-	writes := !p.last.At.IsZero() && s.Stamp != p.last.Stamp
-	says := p.lines.note(s.Output)
-	p.last = s
-	if usesDisk || writes || computes {
-		p.workedAt = s.At
-	}
-
-	var longest time.Duration
-	switch {
-	case usesDisk, writes && computes:
-		longest, p.busyAt = project.LongestTransaction, s.At
-	case writes, says, s.IsStarting:
-		longest = stirringFor * p.Timeout
-	case computes:
-		longest = spinningFor * p.Timeout
-	}
-	next := p.Began.Add(min(s.At.Sub(p.Began)+p.Timeout, longest))
-	if next.After(p.deadline) {
-		p.deadline = next
-	}
-}
-
-// Idle returns the time since the last sign of work on the data.
-func (p *Progress) Idle(now time.Time) time.Duration { return p.idle(now, p.Timeout) }
-
-// idle counts only hard work after some time, because a log file or the statistics of a database never stop changing.
-func (p *Progress) idle(now time.Time, weakSignsFor time.Duration) time.Duration {
-	last := p.workedAt
-	if now.Sub(p.Began) >= weakSignsFor {
-		last = p.busyAt
-	}
-	return min(now.Sub(p.Began), now.Sub(last))
-}
-
-// HasStalledSince reports whether what has started at some time may be waiting for something that has not started.
-func (p *Progress) HasStalledSince(began, now time.Time) bool {
-	return min(now.Sub(began), p.idle(now, p.Timeout/2)) >= min(errorPatience, p.Timeout/2)
-}
-
-// seenLines has the lines of some output, without their digits. A loop that waits for something repeats itself, except for the time.
-type seenLines map[string]bool
-
-// note reports whether some output has a new line.
-func (seen *seenLines) note(output string) (hasNew bool) {
-	if *seen == nil {
-		*seen = seenLines{}
-	}
-	for line := range strings.Lines(output) {
-		words := strings.Join(strings.FieldsFunc(line, unicode.IsDigit), "")
-		hasNew = hasNew || !(*seen)[words]
-		(*seen)[words] = true
-	}
-	return hasNew
-}
 
 // Reprieve changes a status so that its unhealthy containers count as starting, and returns their IDs. A migration may outlast
 // the retries of its own health check, and those of its clients' checks.
@@ -286,18 +171,6 @@ func restartsOf(status state.Status, service string) (most int) {
 		most = max(most, c.Restarts)
 	}
 	return most
-}
-
-// HasKeptRunning judges a new container of which a port or a health check has shown that it works.
-func HasKeptRunning(c *state.Container, now time.Time) condition.Finding {
-	least := Steady
-	if c.Restarts == 0 {
-		least = Steady / 2
-	}
-	if now.Sub(c.StartedAt).Abs() < least {
-		return condition.Finding{Problem: "has not kept running", IsAwaited: true}
-	}
-	return condition.Finding{}
 }
 
 // IsSaving reports whether a server that was asked to stop has worked in an interval, so that a kill could lose its data.

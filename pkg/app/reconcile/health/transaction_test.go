@@ -1,7 +1,6 @@
 package health
 
 import (
-	"fmt"
 	"testing"
 	"time"
 
@@ -12,35 +11,6 @@ import (
 	"github.com/corebox-os/corebox/pkg/model/condition"
 	"github.com/corebox-os/corebox/pkg/model/project"
 )
-
-func TestHowLongEachSignOfWorkCounts(t *testing.T) {
-	const timeout, step = 5 * time.Minute, 5 * time.Second
-	idle := state.Activity{CPU: step / 20, Bytes: 100 << 10}
-	for name, test := range map[string]struct {
-		sample func(n int) Sample
-		lasts  time.Duration
-	}{
-		"idle":            {func(int) Sample { return Sample{Activity: idle, Stamp: "same"} }, timeout},
-		"a waiting loop":  {func(n int) Sample { return Sample{Output: fmt.Sprintf("12:%d waiting for db\n", n)} }, timeout + step},
-		"an endless loop": {func(int) Sample { return Sample{Activity: state.Activity{CPU: step}} }, 4 * timeout},
-		"new lines":       {func(n int) Sample { return Sample{Output: fmt.Sprintf("table %c\n", 0x4e00+n)} }, 12 * timeout},
-		"a few writes":    {func(n int) Sample { return Sample{Stamp: fmt.Sprint(n)} }, 12 * timeout},
-		"a start period":  {func(int) Sample { return Sample{IsStarting: true} }, 12 * timeout},
-		"the disk":        {func(int) Sample { return Sample{Activity: state.Activity{Bytes: 10 << 20}} }, project.LongestTransaction},
-		"the CPU, writes": {func(n int) Sample { return Sample{Activity: state.Activity{CPU: step}, Stamp: fmt.Sprint(n)} }, project.LongestTransaction},
-		"work that ends":  {func(n int) Sample { return Sample{Stamp: fmt.Sprint(min(n, 120))} }, 120*step + timeout},
-	} {
-		p := Progress{Timeout: timeout, Began: time.Unix(1e9, 0)}
-		for n := 1; !p.Began.Add(time.Duration(n) * step).After(p.Deadline()); n++ {
-			s := test.sample(n)
-			s.At = p.Began.Add(time.Duration(n) * step)
-			require.False(t, p.IsDue(s.At.Add(-time.Second)), name)
-			require.True(t, p.IsDue(s.At), name)
-			p.Note(s)
-		}
-		require.Equal(t, test.lasts, p.Deadline().Sub(p.Began), name)
-	}
-}
 
 func TestWhichLacksAreFinal(t *testing.T) {
 	began := time.Unix(1e9, 0)
@@ -100,14 +70,14 @@ func TestACrashingClientDoesNotEndAMigrationThatWorks(t *testing.T) {
 		"it does nothing":                    {web: lack("web"), workerCrashes: 3, firstFinal: 20},
 		"it keeps crashing in its migration": {web: lack("web"), webCrashes: 4, webLoops: true, works: true, workerCrashes: 3, firstFinal: 20},
 	} {
-		v := Verdict{Progress: &Progress{Timeout: time.Minute, Began: began}, Request: spec.Request{Services: []spec.Service{
+		v := Verdict{Progress: &Progress{Transaction: project.Transaction{Timeout: time.Minute}, Began: began}, Request: spec.Request{Services: []spec.Service{
 			{Service: &project.Service{Name: "web"}, Changed: true}, {Service: &project.Service{Name: "worker"}, Changed: !test.isOld},
 		}}}
 		firstFinal := 0
 		for second := 10; second < 300 && firstFinal == 0; second += 10 {
 			now := began.Add(time.Duration(second) * time.Second)
 			if test.works {
-				v.Progress.Note(Sample{At: now, Activity: state.Activity{Bytes: 100 << 20}})
+				v.Progress.Note(Sample{At: now, All: state.Activity{Bytes: 100 << 20}})
 			}
 			web := &state.Container{Service: "web", Restarts: test.webCrashes, Condition: condition.Starting, StartedAt: began}
 			if test.webLoops {

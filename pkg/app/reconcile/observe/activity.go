@@ -4,7 +4,9 @@ import (
 	"context"
 	"encoding/json"
 	"io/fs"
+	"os"
 	"path/filepath"
+	"strconv"
 	"strings"
 	"time"
 
@@ -68,7 +70,35 @@ func (o Observer) Activity(ctx context.Context, c *state.Container) (a state.Act
 	for _, traffic := range stats.Networks {
 		a.Received += traffic.RxBytes
 	}
-	return a, err
+	if err != nil {
+		return a, err
+	}
+	found, err := o.Engine.ContainerInspect(ctx, c.ID, client.ContainerInspectOptions{})
+	if err != nil {
+		return a, err
+	}
+	a.Bytes = max(a.Bytes, diskTraffic(strconv.Itoa(found.Container.State.Pid)))
+	return a, nil
+}
+
+// diskTraffic returns the bytes that a process and its descendants have read from disks, or have written for them. A cgroup
+// counts a write only when it reaches the disk, which can be half a minute later. See proc_pid_io(5).
+func diskTraffic(pid string) (bytes uint64) {
+	counters, _ := os.ReadFile("/proc/" + pid + "/io") // the parent of a process that has exited has its counters
+	for line := range strings.Lines(string(counters)) {
+		name, value, _ := strings.Cut(strings.TrimSpace(line), ": ")
+		if count, err := strconv.ParseUint(value, 10, 64); err == nil && (name == "read_bytes" || name == "write_bytes") {
+			bytes += count
+		}
+	}
+	threads, _ := filepath.Glob("/proc/" + pid + "/task/*/children") // the pattern is valid
+	for _, thread := range threads {
+		children, _ := os.ReadFile(thread) // it may have exited
+		for child := range strings.FieldsSeq(string(children)) {
+			bytes += diskTraffic(child)
+		}
+	}
+	return bytes
 }
 
 // WroteBetween reports whether a file below some paths has last been written between two times. It gives up where Stamp does.

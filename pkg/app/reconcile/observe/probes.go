@@ -125,7 +125,16 @@ func (o Observer) Probe(ctx context.Context, c *state.Container) (passes bool, e
 
 // Output returns the last lines of a container, redacted, or "".
 func (o Observer) Output(ctx context.Context, c *state.Container) string {
-	return o.output(ctx, c, 20, "")
+	return o.OutputSince(ctx, c, time.Time{})
+}
+
+// OutputSince is Output without the lines from before a time.
+func (o Observer) OutputSince(ctx context.Context, c *state.Container, since time.Time) string {
+	var period client.ContainerLogsOptions
+	if !since.IsZero() {
+		period.Since = since.Format(time.RFC3339Nano)
+	}
+	return o.output(ctx, c, 20, period)
 }
 
 // CheckOutput returns what a container's last health check has printed, redacted and marked, if it has failed.
@@ -175,7 +184,7 @@ func (o Observer) exit(ctx context.Context, c *state.Container, choose func([]ex
 			crash.ExitCode = exits[at].code
 		}
 	}
-	crash.Output = o.output(ctx, c, 200, until.Format(time.RFC3339Nano)) // the tail includes the next run
+	crash.Output = o.output(ctx, c, 200, client.ContainerLogsOptions{Until: until.Format(time.RFC3339Nano)}) // the tail includes the next run
 	return crash
 }
 
@@ -201,10 +210,10 @@ func (o Observer) exits(ctx context.Context, c *state.Container, until time.Time
 	}
 }
 
-// output returns some last lines up to a time, or up to now for "".
-func (o Observer) output(ctx context.Context, c *state.Container, lines int, until string) string {
+// output returns the last lines of the period that some options have.
+func (o Observer) output(ctx context.Context, c *state.Container, lines int, options client.ContainerLogsOptions) string {
 	const probes = 1000 // the lines that a trial's probes may have caused
-	options := client.ContainerLogsOptions{ShowStdout: true, ShowStderr: true, Tail: strconv.Itoa(lines + probes), Until: until}
+	options.ShowStdout, options.ShowStderr, options.Tail = true, true, strconv.Itoa(lines+probes)
 	found, err := o.Engine.ContainerInspect(ctx, c.ID, client.ContainerInspectOptions{})
 	if err != nil {
 		return ""

@@ -82,6 +82,11 @@ func (a Activity) Since(before Activity) Activity {
 	return Activity{max(a.CPU, before.CPU) - before.CPU, max(a.Bytes, before.Bytes) - before.Bytes, max(a.Received, before.Received) - before.Received}
 }
 
+// Plus returns the sum of two activities.
+func (a Activity) Plus(b Activity) Activity {
+	return Activity{a.CPU + b.CPU, a.Bytes + b.Bytes, a.Received + b.Received}
+}
+
 // IsOld reports whether a container is of the version that the transaction replaces.
 func (t Transaction) IsOld(c *Container) bool { return t.Old[c.ID] != "" }
 

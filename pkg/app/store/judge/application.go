@@ -83,6 +83,7 @@ func (f Facts) Judge() Application {
 	for _, p := range f.Goal().Services {
 		a.judgeService(f, Service{Name: p.Name, IsMigration: p.Once})
 	}
+	a.Findings = WithUpgrades(a.Findings, []rollout.Status{f.Status}, f.Now)
 	a.judgeDomains(f)
 	a.judgeRollout(f)
 	a.State = a.state(f)

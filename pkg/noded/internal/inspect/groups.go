@@ -7,6 +7,8 @@ import (
 
 	"github.com/corebox-os/corebox/pkg/app/client/nodeapi"
 	"github.com/corebox-os/corebox/pkg/app/node/workload"
+	"github.com/corebox-os/corebox/pkg/box/entrance"
+	"github.com/corebox-os/corebox/pkg/box/projectdir"
 	"github.com/corebox-os/corebox/pkg/cluster/boxconn"
 	"github.com/corebox-os/corebox/pkg/model/project"
 	"github.com/corebox-os/corebox/pkg/node/firewall"
@@ -32,6 +34,14 @@ func (s Server) foresee(ctx context.Context, g nodeapi.GroupWith[project.Outline
 
 func (s Server) repair(ctx context.Context, g nodeapi.Group) (project.Verdict, error) {
 	return s.Repair(ctx, g.Name)
+}
+
+func (s Server) waitOfUpgrade(_ context.Context, g nodeapi.Group) (entrance.Wait, error) {
+	return entrance.ReadWait(projectdir.Local{Root: string(s.Root), Group: g.Name})
+}
+
+func (s Server) openNow(_ context.Context, g nodeapi.Group, _ *response[none]) error {
+	return entrance.AskToOpen(projectdir.Local{Root: string(s.Root), Group: g.Name})
 }
 
 // members responds to Outline.Members.

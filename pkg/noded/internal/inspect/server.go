@@ -124,6 +124,8 @@ func (s Server) handle(m *mux) {
 	serve(m, nodeapi.Visits, all(s.visits))
 	serve(m, nodeapi.Foresee, all(s.foresee))
 	serve(m, nodeapi.Repair, one(s.repair))
+	serve(m, nodeapi.Wait, one(s.waitOfUpgrade))
+	serve(m, nodeapi.OpenNow, s.openNow)
 	serve(m, nodeapi.DeleteLeftovers, all(s.deleteLeftovers))
 	serve(m, nodeapi.Transfer, s.transfer(project.TransferVerb))
 	serve(m, nodeapi.BackUp, s.transfer(project.BackUpVerb))

@@ -1,8 +1,9 @@
 // Notebook is the application of the tests of upgrades. POST /RECORD stores a record, and GET /records lists all.
 // GET /mail lists what the worker has stored, and GET /journal what this container has. Each response begins with the image's VERSION.
 //
-// A version migrates the data before it listens. MIGRATION says how: "good", "slow", or one of the four that first destroy
-// records: "crash", "late", "hang" and "broken". A broken version fails its page, and still acknowledges writes.
+// A version migrates the data before it listens. MIGRATION says how: "good", "slow", or one of those that first destroy
+// records: "crash", "late", "hang", "busy" and "broken". A busy version listens at once, and fails after hard work on the data.
+// A broken version fails its page, and still acknowledges writes.
 //
 //	notebook               serves the data in /data or, with STORAGE=remote, that of the service db
 //	notebook database      is that service
@@ -19,6 +20,7 @@ import (
 	"io"
 	"log"
 	mathrand "math/rand/v2"
+	"net"
 	"net/http"
 	"os"
 	"os/signal"
@@ -43,6 +45,11 @@ var (
 	// isInner says that only the front is published. It has a page of its own, and the application has a port for control.
 	isInner    = os.Getenv("INNER") == "true"
 	hasJournal = os.Getenv("JOURNAL") == "true"
+	hasLog     = os.Getenv("LOG") == "true"
+	// hasTransfers says that the first record opens a further port, as a transfer of FTP does.
+	hasTransfers = os.Getenv("TRANSFERS") == "true"
+	// sitePort is a further port with the same pages, unless it is empty or 7000.
+	sitePort = os.Getenv("PORT")
 )
 
 func main() {
@@ -102,6 +109,14 @@ func migrate() {
 		os.Exit(1)
 	case "hang":
 		time.Sleep(time.Hour)
+	case "busy":
+		go func() {
+			for end := time.Now().Add(8 * time.Second); time.Now().Before(end); time.Sleep(500 * time.Millisecond) {
+				write("/data/index", os.O_TRUNC, strings.Repeat(rand.Text(), 40_000))
+			}
+			os.Exit(1)
+		}()
+		return
 	case "slow":
 		for end := time.Now().Add(25 * time.Second); time.Now().Before(end); time.Sleep(50 * time.Millisecond) {
 			write("/data/index", os.O_APPEND, strings.Repeat(rand.Text(), 4000))
@@ -141,6 +156,9 @@ func serve(handle func(method, path string) (string, error)) {
 	ctx, stop := signal.NotifyContext(context.Background(), syscall.SIGTERM)
 	defer stop()
 	go func() { log.Print(server.ListenAndServe()) }()
+	if sitePort != "" && sitePort != "7000" {
+		go func() { log.Print(server.Serve(must(net.Listen("tcp", ":"+sitePort)))) }()
+	}
 	<-ctx.Done()
 	ctx, cancel := context.WithTimeout(context.Background(), time.Second)
 	defer cancel()
@@ -163,9 +181,19 @@ func stream(w http.ResponseWriter, handle func(method, path string) (string, err
 
 var data sync.Mutex
 
+var beginTransfer = sync.OnceFunc(func() {
+	go func() { log.Fatal(http.ListenAndServe(":7102", http.NotFoundHandler())) }()
+})
+
 func store(method, path string) (string, error) {
 	data.Lock()
 	defer data.Unlock()
+	if hasLog {
+		write("/data/access.log", os.O_APPEND, method+" "+path+"\n")
+	}
+	if hasTransfers && method == http.MethodPost {
+		beginTransfer()
+	}
 	switch {
 	case method == http.MethodPost:
 		write(records, os.O_APPEND, "\n"+path[1:])
