@@ -82,6 +82,8 @@ type run struct {
 	activity  map[string]state.Activity // at the last sample, by container
 	overdue   []string                  // the containers whose health checks have no retries left
 	visits    map[page]visits
+	answered  map[containerRun]bool
+	wasProbed bool                               // since the last sample
 	probedFor time.Duration                      // how long the pages have taken to respond since the last sample
 	awaited   condition.Finding                  // by the last wait
 	lastLines []string                           // for entrance.Wait
@@ -96,7 +98,7 @@ func (e Executor) newRun(p decide.Plan, record state.Record) *run {
 	return &run{
 		Executor: e, plan: p, record: record,
 		probes: map[containerRoute]probe{}, deadlockedAt: map[string]time.Time{}, visits: map[page]visits{},
-		isSilent: map[string]bool{}, crashes: map[containerRun]condition.Finding{}, lackedAt: map[string]time.Time{},
+		answered: map[containerRun]bool{}, isSilent: map[string]bool{}, crashes: map[containerRun]condition.Finding{}, lackedAt: map[string]time.Time{},
 		crashedWrites: map[string]crashedWrites{},
 	}
 }

@@ -30,7 +30,7 @@ func (r *run) sample(ctx context.Context) {
 		return
 	}
 	t := r.record.Transaction
-	s := health.Sample{At: r.Host.Now(), Stamp: r.Host.Stamp(t.Paths)}
+	s := health.Sample{At: r.Host.Now(), Stamp: r.Host.Stamp(t.Paths), WasProbed: r.wasProbed}
 	for _, c := range status.Containers {
 		if !c.Condition.Runs() || health.IsInCrashLoop(c, status.Now) {
 			continue
@@ -54,7 +54,8 @@ func (r *run) sample(ctx context.Context) {
 			r.lastLines = append(r.lastLines, c.Service+" | "+strings.TrimSpace(line))
 		}
 	}
-	s.All.CPU, r.probedFor = max(0, s.All.CPU-r.probedFor), 0
+	s.All.CPU = max(0, s.All.CPU-r.probedFor)
+	r.wasProbed, r.probedFor = false, 0
 	r.progress.Note(s)
 	r.Deadline = r.progress.Deadline()
 	r.showWait()

@@ -149,13 +149,24 @@ func (r *run) lackOf(ctx context.Context, status state.Status, s spec.Service) h
 	return l
 }
 
+// lackOfContainer leaves a container of a trial alone once it has answered, until the last check.
 func (r *run) lackOfContainer(ctx context.Context, s spec.Service, c *state.Container) health.Lack {
+	if r.answered[runOf(c)] {
+		return health.Lack{}
+	}
+	l := r.probeContainer(ctx, s, c)
+	r.answered[runOf(c)] = l.Problem == "" && r.progress != nil && c.Condition != condition.Starting
+	return l
+}
+
+func (r *run) probeContainer(ctx context.Context, s spec.Service, c *state.Container) health.Lack {
 	t := r.record.Transaction
 	before, hasPredecessor := t.Served[s.Name]
 	ports, err := r.Host.Ports(ctx, c)
 	if err != nil {
 		return health.Lack{Finding: unchecked(err)}
 	}
+	r.wasProbed = r.wasProbed || slices.ContainsFunc(ports, func(l state.Listener) bool { return l.Accepts })
 	if f := health.Listens(before.Ports, ports, s.Exposed); f.Problem != "" {
 		return health.Lack{Finding: f}
 	}

@@ -86,6 +86,7 @@ func (r *run) atRest(ctx context.Context, services []string, answer goal) goal {
 				return stillBusy
 			}
 			clear(r.visits)
+			clear(r.answered)
 		}
 		f := answer(status)
 		started := lists.Filter(services, r.isNewAndAnswers)

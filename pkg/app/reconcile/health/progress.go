@@ -33,6 +33,7 @@ type Sample struct {
 	AwaitedOutput string         // of the service that the transaction waits for
 	Stamp         string         // of its data
 	IsStarting    bool           // some health check has retries left
+	WasProbed     bool           // a probe has reached a container, which may have logged that among the data
 }
 
 // Progress keeps the time of the last sign of each kind of work.
@@ -44,8 +45,8 @@ type Progress struct {
 	lines seenLines
 
 	busyAt    time.Time // it worked hard on the data
-	workedAt  time.Time // that, or it used the CPU, or it said something new
-	stirredAt time.Time // it did anything at all, which a probe may have caused
+	workedAt  time.Time // it used the disk or the CPU, changed the data, or said something new
+	stirredAt time.Time // it did anything at all
 	saidAt    time.Time // it said something new
 	allowedAt time.Time // a health check had retries left
 	renewedAt time.Time // a step of the upgrade ended
@@ -80,14 +81,14 @@ func (p *Progress) Note(s Sample) {
 	says := p.lines.note(s.Output)
 	p.last = s
 
-	works := usesDisk || computes || says
+	works := usesDisk || computes || says || writes && !s.WasProbed
 	if usesDisk || writes && computes {
 		p.busyAt = s.At
 	}
 	if works {
 		p.workedAt = s.At
 	}
-	if works || writes || downloads || s.New.CPU > interval/20 {
+	if works || downloads || s.New.CPU > interval/20 {
 		p.stirredAt = s.At
 	}
 	if s.IsStarting {

@@ -35,7 +35,8 @@ func TestHowLongANewVersionGetsToAnswer(t *testing.T) {
 	}{
 		"idle":                {func(int) Sample { return Sample{All: state.Activity{CPU: step / 20, Bytes: 100 << 10}} }, timeout},
 		"a waiting loop":      {func(n int) Sample { return Sample{Output: fmt.Sprintf("12:%d waiting for db\n", n)} }, timeout + step},
-		"a log of our probes": {func(n int) Sample { return Sample{Stamp: fmt.Sprint(n)} }, timeout},
+		"a log of our probes": {func(n int) Sample { return Sample{Stamp: fmt.Sprint(n), WasProbed: true} }, timeout},
+		"a few writes":        {func(n int) Sample { return Sample{Stamp: fmt.Sprint(n)} }, longest},
 		"the CPU":             {func(int) Sample { return Sample{All: state.Activity{CPU: step}} }, longest},
 		"new lines":           {func(n int) Sample { return Sample{Output: fmt.Sprintf("table %c\n", 0x4e00+n)} }, longest},
 		"a start period":      {func(int) Sample { return Sample{IsStarting: true} }, longest},
