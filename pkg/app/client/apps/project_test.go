@@ -45,6 +45,7 @@ type file struct {
 	Pages                  string // the names of the files that web has in ./www
 	HasFiles               bool   // web can write to a file of the project
 	HasUploads             bool   // web and cron each write to a volume of their own, and to a common one
+	StartsFirst            bool   // web declines downtime
 	IsOpened               bool   // it has 'x-corebox: {confined: false}'
 	NetworkMode            string // of cron
 	Extras                 int    // how many further services it has
@@ -209,6 +210,9 @@ func (f file) web(group string) project.Service {
 	}
 	if f.HasFiles {
 		projecttest.Set(&s, "volumes", []byte(`[{"type": "bind", "source": "./site.db", "target": "/data"}]`))
+	}
+	if f.StartsFirst {
+		projecttest.Set(&s, "deploy", []byte(`{"update_config": {"order": "start-first"}}`))
 	}
 	if f.Port != "" {
 		projecttest.Set(&s, "ports", encode([]project.Port{{Target: 80, Published: f.Port, Protocol: "tcp"}}))

@@ -32,9 +32,9 @@ func newUndeclaredShop(t *testing.T) *cluster {
 	return c
 }
 
-// upgrade is a script's deploy without --yes, of a project that declares no backups.
+// upgrade is a script's deploy without --yes, of a project that declares no backups, and keeps serving.
 func upgrade(web string) command {
-	cmd := deploy(func(f *file) { f.Repository, f.Web = "", web })
+	cmd := deploy(func(f *file) { f.Repository, f.Web, f.StartsFirst = "", web, true })
 	cmd.Yes = false
 	return cmd
 }
@@ -72,7 +72,7 @@ func TestAnAdditionalDeclaredBackupOnlyWarnsOfItsFailure(t *testing.T) {
 	c := newShop(t)
 	c.succeed(yes(plan.Intent{Verb: plan.Stop})) // so that its backup stops nothing
 	c.locked(func() { c.backupsFail = true })
-	c.says(deploy(func(f *file) { f.Web = "2" }), "without a backup of db first, because that has failed: the repository is full")
+	c.says(deploy(func(f *file) { f.Web, f.StartsFirst = "2", true }), "without a backup of db first, because that has failed: the repository is full")
 	require.Equal(t, "2", c.view().Web)
 }
 
