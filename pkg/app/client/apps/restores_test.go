@@ -102,7 +102,7 @@ func TestTheSnapshotOfAMigrationThatWasRolledBackIsNotTakenUnasked(t *testing.T)
 
 func TestAnyDisplacedCopyComesBack(t *testing.T) {
 	c := newShop(t)
-	c.succeed(deploy(func(f *file) { f.Web = "2" }))
+	c.succeed(deploy(func(f *file) { f.Web, f.StartsFirst = "2", true }))
 	c.succeed(restoreOf("")) // revision 3
 	c.locked(c.write)
 	c.succeed(restoreOf(""))
