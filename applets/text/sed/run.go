@@ -133,7 +133,8 @@ func (r *run) replace(name string) (code int, quit bool, err error) {
 		if err := w.Flush(); err != nil {
 			return err
 		}
-		if r.backup != "" {
+		editErr = r.machine.Flush() // the script may have moved lines to another file
+		if editErr == nil && r.backup != "" {
 			editErr = keep(f, r.backup)
 		}
 		return editErr

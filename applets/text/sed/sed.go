@@ -83,6 +83,10 @@ func readScript(c *cli.Call, name string) (string, error) {
 	return string(text), err
 }
 
+type unclosed struct{ io.Writer }
+
+func (unclosed) Close() error { return nil }
+
 func host(c *cli.Call) sed.Host {
 	return sed.Host{
 		Stdout: c.Out,
@@ -93,6 +97,9 @@ func host(c *cli.Call) sed.Host {
 			return os.Open(name)
 		},
 		Create: func(name string) (io.WriteCloser, error) {
+			if name == "/dev/stderr" { // to open it again would truncate a log
+				return unclosed{c.Err}, nil
+			}
 			f, err := os.Create(name)
 			if err != nil {
 				return nil, cli.Cannot("create", name, err)

@@ -39,6 +39,14 @@ func (l *lines) line() (text []byte, ended, ok bool) {
 // more tells whether another line follows.
 func (l *lines) more() bool { l.peek(); return l.found }
 
+// failure returns the error that has ended the input early, or nil.
+func (l *lines) failure() error {
+	if l.err == io.EOF {
+		return nil
+	}
+	return l.err
+}
+
 func (l *lines) peek() {
 	for !l.found && l.err == nil {
 		if l.file == nil {

@@ -6,14 +6,13 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
-	"io"
 	"strconv"
 	"unicode/utf8"
 
 	"github.com/corebox-os/corebox/pkg/base/posixre"
 )
 
-// A Machine runs a script. What the script holds stays from one Run to the next.
+// A Machine runs a script. Each Run begins with an empty hold space, and goes on writing the same files.
 type Machine struct {
 	script *Script
 	host   Host
@@ -24,7 +23,7 @@ type Machine struct {
 	out     *output
 	stdout  *output
 	files   map[string]*output // by w and W
-	readers map[string]*lines  // by R
+	readers map[string]*reader // by R
 	queue   []later
 
 	spare    []byte // is kept for the next substitution, as matches is
@@ -44,7 +43,7 @@ type Machine struct {
 func New(script *Script, host Host) (*Machine, error) {
 	m := &Machine{
 		script: script, host: host, end: script.options.End, quiet: script.quiet || script.options.Quiet, held: true,
-		stdout: &output{w: host.Stdout}, files: map[string]*output{}, readers: map[string]*lines{},
+		stdout: &output{w: host.Stdout}, files: map[string]*output{}, readers: map[string]*reader{},
 	}
 	for _, c := range script.commands {
 		name := ""
@@ -64,6 +63,15 @@ func New(script *Script, host Host) (*Machine, error) {
 	return m, nil
 }
 
+// Flush writes out what the commands w and W have written so far.
+func (m *Machine) Flush() error {
+	first := m.stdout.w.Flush()
+	for _, o := range m.files {
+		first = cmp.Or(first, o.w.Flush())
+	}
+	return first
+}
+
 // Close writes out the files of the commands w and W.
 func (m *Machine) Close() error {
 	var first error
@@ -80,7 +88,10 @@ func (m *Machine) Run(next func() (Input, bool), w *bufio.Writer) (code int, qui
 	if m.out = m.stdout; w != m.stdout.w {
 		m.out = &output{w: w}
 	}
-	m.line = 0
+	m.line, m.hold = 0, m.hold[:0]
+	for _, r := range m.readers {
+		r.rewind()
+	}
 	m.ranges = make([]span, len(m.script.commands))
 	for again := false; again || m.read(); {
 		var do action
@@ -95,14 +106,11 @@ func (m *Machine) Run(next func() (Input, bool), w *bufio.Writer) (code int, qui
 			return 0, false, err
 		}
 		if do&stop != 0 {
-			return code, true, nil
+			return code, true, m.in.failure()
 		}
 		again = do&restart != 0
 	}
-	if m.in.err != io.EOF {
-		return 0, false, m.in.err
-	}
-	return 0, false, nil
+	return 0, false, m.in.failure()
 }
 
 // read takes the next line into the pattern space.
@@ -179,8 +187,8 @@ func (m *Machine) cycle() (do action, code int) {
 			m.space = m.space[newline+1:]
 			return silent | restart, 0
 		case 'n', 'N':
-			if m.last() {
-				return stop, 0
+			if m.last() { // unlike q, this ends only the present Run
+				return 0, 0
 			}
 			m.next(c.name == 'N')
 		case 'q':

@@ -73,13 +73,30 @@ func (m *Machine) flushLater() error {
 	return nil
 }
 
+// A reader is a file of the command R.
+type reader struct {
+	lines
+	source io.Reader // nil if it cannot be opened
+}
+
+// rewind leaves a pipe where it is.
+func (r *reader) rewind() {
+	file, canSeek := r.source.(io.Seeker)
+	if !canSeek {
+		return
+	}
+	if _, err := file.Seek(0, io.SeekStart); err == nil {
+		r.file, r.err = bufio.NewReader(r.source), nil
+	}
+}
+
 // lineOf reads the next line of a file for the command R.
 func (m *Machine) lineOf(name string) ([]byte, bool) {
 	l, ok := m.readers[name]
 	if !ok {
-		l = &lines{end: m.end, next: func() (Input, bool) { return Input{}, false }}
+		l = &reader{lines: lines{end: m.end, next: func() (Input, bool) { return Input{}, false }}}
 		if f, err := m.host.Open(name); err == nil {
-			l.file = bufio.NewReader(f)
+			l.file, l.source = bufio.NewReader(f), f
 		}
 		m.readers[name] = l
 	}

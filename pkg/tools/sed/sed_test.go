@@ -7,6 +7,7 @@ import (
 	"io"
 	"strings"
 	"testing"
+	"testing/iotest"
 )
 
 // run edits text and returns what is printed.
@@ -48,6 +49,26 @@ func TestRun(t *testing.T) {
 	} {
 		if got, _, err := run(script, "a\nb\nc\n"); err != nil || got != want {
 			t.Errorf("%s: %q, %v; want %q", script, got, err, want)
+		}
+	}
+}
+
+// An edit in place would otherwise replace a file with the part that could be read.
+func TestAFailedReadIsNotTheEndOfTheInput(t *testing.T) {
+	broken := errors.New("input/output error")
+	for _, script := range []string{"p", "N", "n", "$q"} {
+		s, err := Parse(script, Options{End: '\n'})
+		if err != nil {
+			t.Fatal(err)
+		}
+		w := bufio.NewWriter(io.Discard)
+		m, err := New(s, Host{Stdout: w})
+		if err != nil {
+			t.Fatal(err)
+		}
+		input := Input{Reader: io.MultiReader(strings.NewReader("a\n"), iotest.ErrReader(broken))}
+		if _, _, err := m.Run(func() (Input, bool) { return input, true }, w); !errors.Is(err, broken) {
+			t.Errorf("%s: %v", script, err)
 		}
 	}
 }
