@@ -6,6 +6,7 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
+	"syscall"
 
 	"github.com/corebox-os/corebox/pkg/base/cli"
 	"github.com/corebox-os/corebox/pkg/base/lists"
@@ -14,8 +15,10 @@ import (
 // operands compares what was named: two files, two folders, or a file with the one of
 // its name in a folder.
 func (r *run) operands(from, to string) {
-	dirA, dirB := cli.IsDirectory(from), cli.IsDirectory(to)
+	dirA, dirB := r.areDirectories(from, to)
 	switch {
+	case r.isAbsent(from) && r.isAbsent(to):
+		r.fail(cli.Cannot("read", from, syscall.ENOENT))
 	case dirA && dirB:
 		r.folders(from, to)
 	case dirA:
@@ -27,6 +30,21 @@ func (r *run) operands(from, to string) {
 	}
 }
 
+// isAbsent reports whether -N makes an empty file or directory stand in for a name.
+func (r *run) isAbsent(name string) bool {
+	if !r.absent || name == "-" {
+		return false
+	}
+	_, err := os.Stat(name)
+	return os.IsNotExist(err)
+}
+
+// areDirectories gives an absent side the kind of the other.
+func (r *run) areDirectories(from, to string) (dirA, dirB bool) {
+	dirA, dirB = cli.IsDirectory(from), cli.IsDirectory(to)
+	return dirA || dirB && r.isAbsent(from), dirB || dirA && r.isAbsent(to)
+}
+
 // folders compares the files that two folders hold.
 func (r *run) folders(a, b string) {
 	namesA, namesB := r.names(a), r.names(b)
@@ -36,17 +54,17 @@ func (r *run) folders(a, b string) {
 		from, to := strings.TrimSuffix(a, "/")+"/"+name, strings.TrimSuffix(b, "/")+"/"+name
 		_, inA := slices.BinarySearch(namesA, name)
 		_, inB := slices.BinarySearch(namesB, name)
-		dirA, dirB := cli.IsDirectory(from), cli.IsDirectory(to)
+		dirA, dirB := r.areDirectories(from, to)
 		switch {
-		case !inA && !(r.absent && !dirB):
+		case !inA && !r.absent:
 			r.only(b, name)
-		case !inB && !(r.absent && !dirA):
+		case !inB && !r.absent:
 			r.only(a, name)
 		case dirA && dirB && r.recurse:
 			r.folders(from, to)
 		case dirA && dirB:
 			fmt.Fprintf(r.call.Out, "Common subdirectories: %s and %s\n", from, to)
-		case dirA != dirB && inA && inB:
+		case dirA != dirB:
 			r.differs = true
 			fmt.Fprintf(r.call.Out, "File %s is a %s while file %s is a %s\n", from, kind(dirA), to, kind(dirB))
 		default:
@@ -69,7 +87,7 @@ func kind(dir bool) string {
 
 func (r *run) names(dir string) []string {
 	entries, err := os.ReadDir(dir)
-	if err != nil {
+	if err != nil && !r.isAbsent(dir) {
 		r.fail(cli.Cannot("open", dir, err))
 	}
 	return lists.Map(entries, os.DirEntry.Name)
