@@ -59,11 +59,11 @@ func (s *Search) Run(w *bufio.Writer, name string, r io.Reader) (Result, error) 
 			}
 		}
 		end, fresh := x.pos, len(x.buf)-n // what was read before has no end of a line behind pos
+		if x.binary {
+			x.endLinesAtNULs(fresh)
+		}
 		if i := bytes.LastIndexByte(x.buf[fresh:], s.End); i >= 0 {
 			end = fresh + i + 1
-		}
-		if x.binary && len(x.buf)-end > blockSize { // as in GNU grep, a NUL may end a line of a disk image
-			end = x.endAtNUL(end, max(end, fresh))
 		}
 		if err == io.EOF {
 			end = len(x.buf)
@@ -126,14 +126,14 @@ func (x *scan) read(r io.Reader) (int, error) {
 	return n, err
 }
 
-// endAtNUL turns the last NUL from a position on into the end of a line, and returns where the whole lines then end.
-func (x *scan) endAtNUL(end, from int) int {
-	i := bytes.LastIndexByte(x.buf[from:], 0)
-	if i < 0 {
-		return end
+// endLinesAtNULs does as GNU grep does in a binary file, which may have no other end of a line.
+func (x *scan) endLinesAtNULs(from int) {
+	block := x.buf[from:]
+	for i, b := range block {
+		if b == 0 {
+			block[i] = x.End
+		}
 	}
-	x.buf[from+i] = x.End
-	return from + i + 1
 }
 
 // back returns where the line n lines before pos begins, not before limit.
@@ -190,6 +190,9 @@ func (x *scan) next(end int) (from, to int) {
 		}
 		if x.matches(x.text(from, to)) != x.Invert {
 			return from, to
+		}
+		for x.buf[from] == x.End && to < end && x.buf[to] == x.End { // nor are further empty lines wanted, as in a disk image
+			to++
 		}
 	}
 	return end, end
