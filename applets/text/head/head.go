@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"math"
 	"strings"
 
 	"github.com/corebox-os/corebox/applets/internal/stream"
@@ -42,6 +43,7 @@ func Main(c *cli.Call) error {
 	}
 	count, butLast := strings.CutPrefix(count, "-")
 	n, _ := size.Parse(count)
+	n = min(n, math.MaxInt)
 	title := Titles(c, verbose || len(files) > 1 && !quiet)
 	return c.EachInput(files, func(name string, r io.Reader) error {
 		title(name)

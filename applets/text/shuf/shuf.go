@@ -93,6 +93,9 @@ func (s options) read(c *cli.Call, operands []string) (deck, error) {
 
 // sample keeps only as many lines as will be printed, and each with the same probability (reservoir sampling).
 func (s options) sample(c *cli.Call, name string, in io.Reader) (deck, error) {
+	if s.count == 0 { // the input may have no end
+		return deck{}, nil
+	}
 	var lines []string
 	var seen uint64
 	err := c.Lines(in, s.end()[0], func(line []byte) error {

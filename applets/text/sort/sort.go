@@ -40,8 +40,12 @@ func Main(c *cli.Call) error {
 	if opts.check {
 		return opts.checkOrder(c, files)
 	}
-	// A sorter reads all before it writes, which -o needs, and keeps few files open.
-	if opts.merge && opts.output == "" && len(files) <= maxMerged {
+	if len(files) == 0 {
+		files = []string{"-"}
+	}
+	// A sorter reads all before it writes, and keeps few files open.
+	mayWriteToInput := opts.output != "" || opts.merge && slices.ContainsFunc(files, isStandardOutput)
+	if opts.merge && !mayWriteToInput && len(files) <= maxMerged {
 		return opts.mergeFiles(c, files)
 	}
 	s := &sorter{options: opts}
@@ -60,15 +64,22 @@ func Main(c *cli.Call) error {
 	return nil
 }
 
+// isStandardOutput finds `sort -m a b >>a`, which would read its own output until the disk is full.
+func isStandardOutput(name string) bool {
+	if name == "-" {
+		name = "/dev/stdin"
+	}
+	input, inputErr := os.Stat(name)
+	output, outputErr := os.Stdout.Stat()
+	return inputErr == nil && outputErr == nil && output.Mode().IsRegular() && os.SameFile(input, output)
+}
+
 // maxMerged bounds the files that -m reads at once.
 const maxMerged = 256
 
 // mergeFiles holds one line of each file.
 func (o *options) mergeFiles(c *cli.Call, names []string) error {
 	var sources []func() ([]byte, error)
-	if len(names) == 0 {
-		names = []string{"-"}
-	}
 	for i, name := range names {
 		in := c.In
 		if name != "-" {

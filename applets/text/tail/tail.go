@@ -3,6 +3,7 @@ package tail
 
 import (
 	"io"
+	"math"
 	"os"
 	"strings"
 
@@ -69,6 +70,7 @@ func (o *options) print(w io.Writer, r io.Reader) error {
 	if err != nil {
 		return err
 	}
+	n = min(n, math.MaxInt)
 	switch {
 	case !after && o.bytes:
 		return tail.Bytes(w, r, int64(n))
