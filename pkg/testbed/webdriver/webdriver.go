@@ -23,6 +23,9 @@ type Browser struct {
 	url string
 }
 
+// patience bounds each wait. It is long, because only a failing test uses it up, and a loaded host can take a minute to start Chromium.
+const patience = 5 * time.Minute
+
 // An Object holds the parameters of a command.
 type Object = map[string]any
 
@@ -35,11 +38,29 @@ func New(t *testing.T, width, height int) *Browser {
 		args = append(args, "--no-sandbox") // Chromium does not start as root otherwise
 	}
 	b := &Browser{t: t}
+	for range 5 { // the driver picks a free port of IPv6, and exits if another program has that port of IPv4
+		if b.url == "" {
+			b.startDriver()
+		}
+	}
+	if b.url == "" {
+		t.Fatal("chromedriver does not start")
+	}
+	options := Object{"args": args, "browserStartupTimeout": patience.Milliseconds()}
+	capabilities := Object{"goog:chromeOptions": options, "timeouts": Object{"script": patience.Milliseconds()}}
+	var session struct{ SessionID string }
+	b.must(b.Send("POST", "", Object{"capabilities": Object{"alwaysMatch": capabilities}}, &session))
+	b.url += "/" + session.SessionID
+	return b
+}
+
+// startDriver sets the URL, unless the driver exits.
+func (b *Browser) startDriver() {
 	driver := exec.Command("chromedriver", "--port=0")
 	driver.SysProcAttr = &syscall.SysProcAttr{Setpgid: true}
 	output, err := driver.StdoutPipe()
 	b.must(cmp.Or(err, driver.Start()))
-	t.Cleanup(func() {
+	b.t.Cleanup(func() {
 		_ = b.Send("DELETE", "", Object{}, nil)
 		_ = syscall.Kill(-driver.Process.Pid, syscall.SIGKILL)
 		_ = driver.Wait()
@@ -49,10 +70,6 @@ func New(t *testing.T, width, height int) *Browser {
 			b.url = "http://127.0.0.1:" + strings.TrimSuffix(port, ".") + "/session"
 		}
 	}
-	var session struct{ SessionID string }
-	b.must(b.Send("POST", "", Object{"capabilities": Object{"alwaysMatch": Object{"goog:chromeOptions": Object{"args": args}}}}, &session))
-	b.url += "/" + session.SessionID
-	return b
 }
 
 func (b *Browser) must(err error) {
@@ -86,7 +103,7 @@ func (b *Browser) Send(method, path string, parameters Object, result any) error
 // on retries an action on an element, which the page may not have drawn yet.
 func (b *Browser) on(selector string, act func(path string) error) {
 	b.t.Helper()
-	for tick, deadline := time.Tick(100*time.Millisecond), time.Now().Add(time.Minute); ; <-tick {
+	for tick, deadline := time.Tick(100*time.Millisecond), time.Now().Add(patience); ; <-tick {
 		var found map[string]string
 		err := b.Send("POST", "/element", Object{"using": "css selector", "value": selector}, &found)
 		for _, id := range found {
