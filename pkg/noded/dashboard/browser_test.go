@@ -114,4 +114,34 @@ func TestHealthThatCannotBeReadIsUnknown(t *testing.T) {
 	isCutOff.Store(false)
 	b.Sees("body:has(#problem:empty) #figure-nodes", "1 of 2 healthy")
 	b.Sees("#nodes tbody tr:last-child .bad", "down")
+
+	applications.show(running("shop"))
+	checkAgeLimits(f, b)
+}
+
+// stoppedClock gives a page a clock that only the test advances. Only the first request for the applications gets a response.
+const stoppedClock = `{
+	let now = Date.now(), polls = 0, isSilent = false;
+	const real = fetch;
+	Date.now = () => now;
+	fetch = (url, options) => (isSilent || (url === "api/applications" && polls++ > 0) ? new Promise(() => {}) : real(url, options));
+	window.advance = (seconds) => (now += 1000 * seconds);
+	window.reconnect = (options) => { isSilent = options.isSilent; dispatchEvent(new Event("hashchange")); };
+}`
+
+// checkAgeLimits shares the browser of another test, because Chromium is slow to start.
+func checkAgeLimits(f *fixture, b *webdriver.Browser) {
+	script := webdriver.Object{"cmd": "Page.addScriptToEvaluateOnNewDocument", "params": webdriver.Object{"source": stoppedClock}}
+	f.must(b.Send("POST", "/goog/cdp/execute", script, nil))
+	f.must(b.Send("POST", "/refresh", webdriver.Object{}, nil))
+	b.Sees("#application-shop .row .good", "running")
+
+	evaluate[int64](f, b, "reconnect({ isSilent: true }); return advance(20)")
+	b.Sees("#connection", "Disconnected")
+	b.Sees("#figure-nodes", "Unknown")
+
+	evaluate[bool](f, b, "reconnect({ isSilent: false }); return true")
+	b.Sees("body:has(#problem:empty) #application-shop .row .good", "running")
+	evaluate[int64](f, b, "return advance(10)")
+	b.Sees("body:has(#problem:empty) #application-shop:not(:has(.good))", "Its state is unknown")
 }
