@@ -110,6 +110,11 @@ func TestTheRunner(t *testing.T) {
 			AT='apt-get*install*' DO='touch $WANTS/new.service' scripts/install-needs tests; echo "[$(ls $WANTS)]"`,
 				false, `\[old.service\].*disable --now new.service`, "now old"},
 		},
+		"installing keeps the host's browser": {
+			{`cp "$SCRIPTS/install-needs" scripts; printf '%s # tests: a program\n' chromium chromium-driver new >scripts/needs
+			for name in apt-get dpkg-query chromedriver; do cp bin/go bin/$name; done; ln -s ../build scripts
+			DPKG_ROOT=$PWD scripts/install-needs tests`, false, "installing new", "chromium"},
+		},
 		"installing waits for another apt, and for nothing else": {
 			{`cp "$SCRIPTS/install-needs" scripts; echo 'new # build: a library' >scripts/needs
 			for name in apt-get dpkg-query sleep; do cp bin/go bin/$name; done; ln -s ../build scripts
