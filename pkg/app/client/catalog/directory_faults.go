@@ -39,8 +39,7 @@ func (all Directory) Refusal(group string, err error) *ConfigError {
 		}
 	}
 	if options, isOfOptions := errors.AsType[optionsError](err); isOfOptions {
-		file := strings.TrimSuffix(err.Error(), ": "+options.text) // which may be one of a directory's
-		e.Line, e.Err = options.line, fmt.Errorf("%s:%d: %w", file, options.line, options)
+		e.Line, e.Err = options.line, fmt.Errorf("%s:%d: %w", e.File, options.line, options)
 	}
 	if inProject, is := errors.AsType[*project.PositionError](err); is {
 		e.File, e.Line = all.request.fileOf(inProject.File), inProject.Line
