@@ -2,6 +2,7 @@ package catalog
 
 import (
 	"context"
+	"encoding/json"
 	"slices"
 	"strings"
 
@@ -33,28 +34,29 @@ func (c *Catalog) CommittedFiles(ctx context.Context, d Draft) map[string]bool {
 	return paths
 }
 
-// LostQuadletFiles returns the files beside a group's Quadlet files that a commit removes, and that no commit has had.
-func (c *Catalog) LostQuadletFiles(ctx context.Context, d Draft) []string {
+// LostNodeFiles returns the files that a commit removes from a config, that may have come from its directory, and that no commit has had.
+func (c *Catalog) LostNodeFiles(ctx context.Context, d Draft) []string {
 	now := c.InEffect(d.Group)
 	if d.Declaration == nil || d.Declaration.Commit.ID == "" || !d.isConfig() || len(now.Services) > 0 {
 		return nil
 	}
-	lost := c.filesAt(ctx, d.Group, now)
+	text, _ := c.Document(ctx, d.Group, now) // a new revision may repair that
+	lost := c.shippedFiles(d.Group, text)
 	if len(lost) > 0 {
-		lost = without(lost, c.besideQuadlets(d.Group, d.Text))
+		lost = without(lost, c.writtenFiles(d.Group, d.Text))
 	}
 	if len(lost) == 0 {
 		return nil
 	}
 	committed := c.CommittedFiles(ctx, d)
-	return slices.DeleteFunc(lost, func(name string) bool { return committed[name] })
+	return slices.DeleteFunc(lost, func(name string) bool { return committed[name] || isQuadlet(name) })
 }
 
-// filesAt returns the paths of a project's files, or of a config's files beside its Quadlet files.
+// filesAt returns the paths of a project's files, or of those that a config writes.
 func (c *Catalog) filesAt(ctx context.Context, group string, r rollout.Revision) (paths []string) {
 	if len(r.Services) == 0 {
 		text, _ := c.Document(ctx, group, r) // a new revision may repair that
-		return c.besideQuadlets(group, text)
+		return c.writtenFiles(group, text)
 	}
 	for _, s := range c.ServicesAt(ctx, group, r) {
 		for _, file := range s.Files {
@@ -64,12 +66,24 @@ func (c *Catalog) filesAt(ctx context.Context, group string, r rollout.Revision)
 	return paths
 }
 
-func (c *Catalog) besideQuadlets(group string, text []byte) (paths []string) {
-	if !strings.Contains(string(text), quadletDir) { // which spares most configs a plan
+// shippedFiles returns the files beside a config's Quadlet files, or all files of a bundle. A config with local files is stored as
+// such a bundle, which is Ignition's JSON and does not say which files those were.
+func (c *Catalog) shippedFiles(group string, text []byte) []string {
+	type file struct{ Path string }
+	var bundle struct{ Storage struct{ Files []file } }
+	_ = json.Unmarshal(text, &bundle)                                                  // any other config is no bundle
+	if len(bundle.Storage.Files) == 0 && !strings.Contains(string(text), quadletDir) { // which spares most configs a plan
 		return nil
 	}
+	return slices.DeleteFunc(c.writtenFiles(group, text), func(name string) bool {
+		isInBundle := slices.ContainsFunc(bundle.Storage.Files, func(f file) bool { return strings.HasSuffix(name, f.Path) }) // /opt leads to /var/opt
+		return !isInBundle && !strings.HasPrefix(name, quadletDir+"/")
+	})
+}
+
+func (c *Catalog) writtenFiles(group string, text []byte) (paths []string) {
 	for _, added := range c.changes(group, nil, text) {
-		if added.New.Kind == change.File && strings.HasPrefix(added.Path, quadletDir+"/") && !isQuadlet(added.Path) {
+		if added.New.Kind == change.File {
 			paths = append(paths, added.Path)
 		}
 	}

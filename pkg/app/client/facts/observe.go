@@ -24,7 +24,7 @@ func (r *Reader) Observe(ctx context.Context, c *Change) (err error) {
 	}
 	if len(c.Now.Services)+len(c.Wanted.Services) == 0 { // a config for nodes
 		if c.IsRevision {
-			c.Lockouts, c.LostNodeFiles = r.Catalog.NewLockouts(ctx, c.Project.Draft), r.Catalog.LostQuadletFiles(ctx, c.Project.Draft)
+			c.Lockouts, c.LostNodeFiles = r.Catalog.NewLockouts(ctx, c.Project.Draft), r.Catalog.LostNodeFiles(ctx, c.Project.Draft)
 			err = r.previewConfig(ctx, c)
 		}
 		return cmp.Or(r.Catalog.Err(), err)

@@ -15,6 +15,7 @@ import (
 // This file gives each Kind its class. See docs/adr/0265-a-finding-has-a-class.md.
 
 // A Class says what a finding of a plan asks of the operator. It is the same for every command, and for a commit.
+// What no consent can allow is no finding, but the error in Plan.Refusal.
 type Class int
 
 // The classes.
@@ -23,8 +24,6 @@ const (
 	ClassNote Class = iota + 1
 	// ClassRisk needs consent. It loses data, locks somebody out, takes something away or exposes it.
 	ClassRisk
-	// ClassRefusal keeps the plan from running, also with --yes. Its text names the way on.
-	ClassRefusal
 )
 
 type classRow struct {
@@ -174,15 +173,6 @@ func textOfDowntime(down []Risk) string {
 		text += ", also for " + strings.Join(clients, ", and for ")
 	}
 	return text
-}
-
-// refusalOfFindings returns nil unless the plan has a finding of ClassRefusal.
-func (p Plan) refusalOfFindings(words advice.Words) error {
-	refused := p.OfClass(ClassRefusal)
-	if len(refused) == 0 {
-		return nil
-	}
-	return Listing(words.Subject(p.Application)+" was left as it is", p.texts(words, refused))
 }
 
 // Summarize completes the sentence "this ..." for the result of Unconsented.

@@ -26,12 +26,22 @@ func risksOfFiles(f Facts) (all []Risk) {
 		if f.Old != nil { // the reader has compared the mounts with those on that host
 			continue
 		}
-		onNode := slices.Concat(last.MissingSources(f.last().definitions()), last.Data)
-		for _, source := range without(wanted.MissingSources(f.Wanted.definitions()), onNode) {
+		mayBeEmpty := slices.Concat(last.MissingSources(f.last().definitions()), last.Data, committedDirs(f, last))
+		for _, source := range without(wanted.MissingSources(f.Wanted.definitions()), mayBeEmpty) {
 			all = append(all, Risk{Kind: SourceMissing, Service: wanted.Name, Object: hide(source)})
 		}
 	}
 	return all
+}
+
+// committedDirs names the directories that a service has from a commit. Git drops a directory with its last file.
+func committedDirs(f Facts, last Service) (names []string) {
+	for _, file := range last.Files {
+		if file.Mode.IsDir() && f.Committed[file.Path] {
+			names = append(names, describeFile(file.Path))
+		}
+	}
+	return names
 }
 
 // lostFiles names the mounted files that a commit takes from a service, and that no commit has had. A file whose content

@@ -28,6 +28,7 @@ func shipping(isReadOnly bool, files ...string) State {
 
 func TestACommitNeedsConsentToLoseAFileThatNoCommitHasHad(t *testing.T) {
 	now, none := shipping(true, "ca", "1", "key", "2"), map[string]bool{}
+	ofCommit := map[string]bool{"project/certs": true, "project/certs/ca": true}
 	lost, missing := Risk{Kind: FilesLost, Service: "web", Object: "./certs/key"}, Risk{Kind: SourceMissing, Service: "web", Object: "./certs"}
 	for name, c := range map[string]struct {
 		Facts
@@ -38,6 +39,8 @@ func TestACommitNeedsConsentToLoseAFileThatNoCommitHasHad(t *testing.T) {
 		"the owner's own directory":   {Facts{Now: now, Wanted: shipping(true, "ca", "1")}, nil},
 		"an edit and a rename":        {Facts{Now: now, Wanted: shipping(true, "ca", "3", "moved", "2"), Committed: none}, nil},
 		"a missing source":            {Facts{Now: now, Wanted: shipping(true)}, []Risk{missing}},
+		"the last file of a commit":   {Facts{Now: shipping(true, "ca", "1"), Wanted: shipping(true), Committed: ofCommit}, nil},
+		"an ignored file beside it":   {Facts{Now: now, Wanted: shipping(true), Committed: ofCommit}, []Risk{lost}},
 		"that of a new service":       {Facts{Wanted: shipping(true)}, []Risk{missing}},
 		"one that was missing before": {Facts{Now: shipping(true), Wanted: shipping(true), Committed: none}, nil},
 		"data that the node keeps":    {Facts{Now: shipping(false, "key", "2"), Wanted: shipping(false), Committed: none}, nil},

@@ -97,7 +97,6 @@ func Make(f Facts, i Intent) Plan {
 	p.Clients = clients(f)
 	p.Excused = excused(f, i, p.Health)
 	p.Refusal = cmp.Or(refusalOfInterruption(f, i, first), refusalOfCopy(f), refusalOfOpenClient(f, i.Words), refusalOfNodes(f, i.Words), refusal)
-	p.Refusal = cmp.Or(p.Refusal, p.refusalOfFindings(i.Words))
 	return p
 }
 
