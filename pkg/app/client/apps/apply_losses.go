@@ -76,8 +76,57 @@ func (a *DirectoryChange) findLockouts(ctx context.Context, effects *catalog.Eff
 		}
 	}
 	a.noteUnchecked(losses)
+	a.noteDependent(ctx, effects.Configs, losses)
+	a.findLaterLockouts(ctx, effects.Configs, losses, &lines)
 	a.blameLockouts(ctx, effects.Configs, lockedOut, losses)
 	return lines.Lines()
+}
+
+// findLaterLockouts finds those that come about only with a revision which is still on its way, as during a pause or a soak.
+func (a *DirectoryChange) findLaterLockouts(ctx context.Context, configs nextConfigs, known map[string]nodeplan.Losses, lines *plan.NodeSentences) {
+	earlier, both := nextConfigs{}, nextConfigs{}
+	for node := range known {
+		texts := a.client.groups().ConfigsOnTheirWay(ctx, node)
+		maps.DeleteFunc(texts, func(group string, _ []byte) bool { return slices.Contains(namesOf(a.drafts()), group) })
+		if len(texts) > 0 {
+			earlier[node], both[node] = texts, maps.Clone(texts)
+			maps.Copy(both[node], configs[node])
+		}
+	}
+	ofEarlier, ofBoth := a.askForLosses(ctx, earlier), a.askForLosses(ctx, both)
+	for _, node := range slices.Sorted(maps.Keys(ofBoth)) {
+		for _, how := range ofBoth[node].Lockouts() {
+			if slices.Contains(slices.Concat(known[node].Lockouts(), ofEarlier[node].Lockouts()), how) {
+				continue
+			}
+			text := "with the unfinished rollout of " + rollout.Some(slices.Sorted(maps.Keys(earlier[node]))) + ", this " + how
+			lines.Addf(node, "%s", text)
+			for group := range configs[node] {
+				a.need(a.consentTo(group, how, text+", as on "+node, how))
+			}
+		}
+	}
+}
+
+// noteDependent has a node check a step itself if that replaces a config and is safe only with another step, which may fail or wait.
+func (a *DirectoryChange) noteDependent(ctx context.Context, configs nextConfigs, ofAll map[string]nodeplan.Losses) {
+	for _, step := range a.dir.Steps {
+		names := namesOf(step)
+		alone := configs.only(slices.Collect(maps.Keys(ofAll)), names)
+		maps.DeleteFunc(alone, func(node string, texts map[string][]byte) bool {
+			replaces := slices.ContainsFunc(names, func(group string) bool { return !a.client.groups().Progress[node].Held[group].IsZero() })
+			return !replaces || len(texts) == len(configs[node]) || len(ofAll[node].Lockouts()) > 0
+		})
+		losses := a.askForLosses(ctx, alone)
+		for _, node := range slices.Sorted(maps.Keys(alone)) {
+			if lost, hasAnswered := losses[node]; hasAnswered && len(lost.Lockouts()) == 0 {
+				continue
+			}
+			for group := range alone[node] {
+				a.unchecked[group] = lists.AppendNew(a.unchecked[group], node)
+			}
+		}
+	}
 }
 
 // noteUnchecked also counts a node that is held back, which gets the config later.

@@ -493,3 +493,16 @@ func TestAProjectKeepsItsGroup(t *testing.T) {
 	c.mustApply(directory{"moved.yaml": named("blog"), "b.yaml": named("")}, ApplyRequest{Prune: true}, "b 1 unchanged, blog 1 unchanged")
 	require.ErrorContains(t, c.apply(directory{"copy.yaml": named("b"), "b.yaml": named("")}, ApplyRequest{}).err, "give one project another name")
 }
+
+func TestAFollowedDirectoryStartsNoEmptyCopyOfWhatItHasNotAppliedItself(t *testing.T) {
+	c := newCluster(t)
+	named := func(name string) string {
+		return `{"services": {}, "Name": "` + name + `", "DataNode": "n1", "File": {"DB": "1", "Web": "1", "Volume": "data"}}`
+	}
+	following := func(origin string) ApplyRequest {
+		return ApplyRequest{Origin: origin, Prune: true, PruneOnly: []string{}}
+	}
+	c.mustApply(directory{"a.yaml": named("blog")}, ApplyRequest{Origin: "git", Yes: true}, "blog 1 rolled out")
+	c.mustApply(directory{"a.yaml": named("other")}, following("git"), "blog 1 unchanged")
+	require.ErrorContains(t, c.apply(directory{"a.yaml": named("other")}, following("moved")).err, "starts other without the data of blog")
+}

@@ -39,9 +39,10 @@ type DirectoryRequest struct {
 	IsPreview bool
 }
 
+// hasHad is false for a group of another directory, if no commit has got as far as to take that over.
 func (r DirectoryRequest) hasHad(group string, a Applied) bool {
 	if r.PruneOnly != nil {
-		return slices.Contains(r.PruneOnly, group)
+		return slices.Contains(r.PruneOnly, group) && (a.Origin == r.Origin || a.Origin == "" || a.FollowedDigest != "")
 	}
 	return a.Origin == r.Origin
 }
@@ -241,8 +242,11 @@ func (c *Catalog) readDeclared(ctx context.Context, all *Directory, name string,
 func (c *Catalog) findExtra(ctx context.Context, all *Directory, ignored map[string]string) (deletions []Draft) {
 	state, r := c.State(), all.request
 	for _, name := range slices.Compact(slices.Sorted(slices.Values(slices.AppendSeq(state.Names(), maps.Keys(c.Groups))))) {
-		isOrphaned := state.Status(name).Phase == rollout.Orphaned
-		exists := c.InEffect(name).Digest != "" || isOrphaned
+		status, latest := state.Status(name), c.Groups[name].Latest()
+		isOrphaned := status.Phase == rollout.Orphaned
+		hasEnded := status.Target.Is(latest) && status.Settled()
+		isBeingPruned := r.Prune && latest.Number > 0 && !hasEnded
+		exists := c.InEffect(name).Digest != "" || isOrphaned || isBeingPruned
 		allowed := c.allowed == nil || slices.Contains(c.allowed, name)
 		if !exists || !allowed || all.Files[name] != "" || name == project.ProxyGroup {
 			continue

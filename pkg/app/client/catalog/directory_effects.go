@@ -171,6 +171,23 @@ func (c *Catalog) cohortOf(ctx context.Context, node string, drafts []Draft) (on
 	return one, key, c.Err()
 }
 
+// ConfigsOnTheirWay returns the stored texts that a node has yet to get, by group, as Effects.Configs has them.
+func (c *Catalog) ConfigsOnTheirWay(ctx context.Context, node string) map[string][]byte {
+	texts := map[string][]byte{}
+	for group := range c.Groups {
+		r, held := c.InEffect(group), c.Progress[node].Held[group]
+		want := r.For(c.Nodes[node].Labels)
+		switch {
+		case want == held, len(r.Services) > 0, len(c.revisionOf(group, held.Document).Services) > 0:
+		case want.IsZero():
+			texts[group] = nil
+		default:
+			texts[group], _ = c.Document(ctx, group, r) // one that is lost counts as removed
+		}
+	}
+	return texts
+}
+
 // revisionOf returns the revision with a digest or, if the history has none, the revision in effect.
 func (c *Catalog) revisionOf(group, digest string) rollout.Revision {
 	for _, r := range c.Groups[group].Revisions {

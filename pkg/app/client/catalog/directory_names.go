@@ -20,7 +20,7 @@ func (c *Catalog) nameProjects(ctx context.Context, r DirectoryRequest, l listin
 	had := map[string]string{} // the groups, by their files
 	for name := range c.Groups {
 		applied, isOwned, _ := c.Applied(ctx, name) // readApplied has read it
-		if isOwned && r.hasHad(name, applied) && c.InEffect(name).Digest != "" {
+		if isOwned && (r.hasHad(name, applied) || applied.Origin == r.Origin) && c.InEffect(name).Digest != "" {
 			had[applied.File] = name
 		}
 	}
@@ -82,12 +82,16 @@ func (c *Catalog) findFormers(ctx context.Context, all *Directory, wanted, delet
 	for _, d := range deletions {
 		leaving = append(leaving, d.Group)
 	}
+	staying := slices.Clone(all.Foreign)
+	if all.request.PruneOnly != nil { // another origin may be the same repository under an earlier URL
+		staying = append(staying, slices.Sorted(slices.Values(slices.Concat(slices.Collect(maps.Values(all.OfOthers))...)))...)
+	}
 	for _, d := range wanted {
 		if len(d.Services) == 0 || c.lastDeployed(d.Group).Digest != "" || d.Consents.Adopt != "" {
 			continue
 		}
 		next, _ := c.servicesOf(ctx, d.Group, d.Text) // Place has read them
-		for _, old := range slices.Concat(leaving, all.Foreign) {
+		for _, old := range slices.Concat(leaving, staying) {
 			if mayBeRenamed(c.ServicesAt(ctx, old, c.InEffect(old)), next, slices.Contains(leaving, old)) {
 				all.Formers[d.Group] = append(all.Formers[d.Group], old)
 			}

@@ -98,7 +98,8 @@ func (c *Catalog) findTies(ctx context.Context, wanted []Draft) (ties, error) {
 			continue
 		}
 		for _, other := range wanted {
-			if other.Group == d.Group || len(other.Services) > 0 || other.treatment == Compare {
+			keepsChangeByHand := other.treatment == Compare || other.treatment == Leave && !c.hasConfigOfLatest(other)
+			if other.Group == d.Group || len(other.Services) > 0 || keepsChangeByHand {
 				continue
 			}
 			isTied, err := known.dependsOn(ctx, d, other)
