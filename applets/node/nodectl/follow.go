@@ -203,10 +203,11 @@ func followingFailure(r gitsource.Record, isAboutCommit bool, approved []string)
 		return exists && result.Outcome != gitsource.Applied && result.Outcome != gitsource.Applying
 	}
 	held := lists.Filter(slices.Sorted(maps.Keys(r.State.Results)), isHeldUp)
+	isRead := slices.ContainsFunc(slices.Collect(maps.Values(r.State.Results)), func(g gitsource.Result) bool { return g.Seen == r.State.Attempt.Cause })
 	switch {
 	case !r.IsActive():
 		return nil
-	case !r.IsPolled():
+	case !r.IsPolled(), outcome == gitsource.Applying && r.State.Unreadable == "" && isAboutCommit && !isRead:
 		return errors.New("the change is stored, but no replica has read the repository yet; 'nodectl follow' shows how it goes on")
 	case r.State.Unreadable != "":
 		return fmt.Errorf("cannot read the repository: %s; the cluster keeps trying until 'nodectl follow --off'", r.State.Unreadable)

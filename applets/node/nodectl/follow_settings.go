@@ -7,7 +7,6 @@ import (
 	"io"
 	"os"
 	"path"
-	"reflect"
 	"strings"
 
 	ucli "github.com/urfave/cli/v2"
@@ -44,7 +43,7 @@ func followSettings(ctx *ucli.Context, now gitsource.Settings) (next gitsource.S
 	if err := next.Check(); err != nil {
 		return next, cli.Usagef("%w", err)
 	}
-	if next.Source() != now.Source() || !reflect.DeepEqual(next.Signers, now.Signers) {
+	if next.Source() != now.Source() {
 		return next.Requesting(), nil
 	}
 	return next, nil

@@ -23,6 +23,15 @@ func TestFollowFailsUntilACommitIsApplied(t *testing.T) {
 	require.NoError(t, followingFailure(r, true, nil))
 }
 
+func TestFollowFailsWhileTheFetchHangs(t *testing.T) {
+	r := gitsource.Record{Settings: gitsource.Settings{URL: "https://git.test/fleet"}}
+	r.State.Attempt = gitsource.Attempt{Cause: gitsource.Cause{Head: "one", Request: 2}, Outcome: gitsource.Applying}
+	r.State.Results = map[string]gitsource.Result{"web": {Outcome: gitsource.Applied, Seen: gitsource.Cause{Head: "one", Request: 1}}}
+	require.ErrorContains(t, followingFailure(r, true, nil), "no replica has read")
+	r.State.Results["web"] = gitsource.Result{Outcome: gitsource.Applying, Seen: r.State.Attempt.Cause}
+	require.NoError(t, followingFailure(r, true, nil))
+}
+
 func TestAConsentIsJudgedByItsOwnGroups(t *testing.T) {
 	r := gitsource.Record{Settings: gitsource.Settings{URL: "https://git.test/fleet"}}
 	r.State.Attempt.Outcome = gitsource.Failed

@@ -76,6 +76,8 @@ type history struct {
 	before int
 	// applied is the digest that the last applied content gave the group.
 	applied string
+	// hasNewVariables says that a secret of some project has changed since the last try.
+	hasNewVariables bool
 }
 
 // personSince returns the author of the last revision after a number that a person has stored, or "".
@@ -102,8 +104,10 @@ func (h history) treatment(a gitsource.Attempt, content string) catalog.Treatmen
 	isSame, isUnknown := h.dossier.Content == content, h.dossier.Content == ""
 	isRecovered := isUnknown && h.last.Outcome != ""
 	hasFailed := h.last.Outcome == gitsource.Failed && !isAsked
-	isChangedByHand := h.personSince(h.before) != "" && h.group.Latest().Digest != h.applied && !isRecovered
+	isChangedByHand := h.personSince(h.before) != "" && h.group.Latest().Digest != h.applied
 	switch {
+	case isRecovered && h.last.Outcome == gitsource.Applied && !isFirstLook && (isChangedByHand || !h.hasNewVariables):
+		return catalog.Leave
 	case isSame && h.last.Outcome == gitsource.Applied && (!isFirstLook || isChangedByHand):
 		return catalog.Leave
 	case isSame && hasFailed && isFirstLook && h.personSince(h.last.Before) != "": // who may have deployed that content

@@ -5,6 +5,7 @@ package gitsync
 import (
 	"context"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"maps"
 	"os"
@@ -28,6 +29,7 @@ import (
 	"github.com/corebox-os/corebox/pkg/cluster/storetest"
 	"github.com/corebox-os/corebox/pkg/control/following"
 	"github.com/corebox-os/corebox/pkg/control/keys"
+	"github.com/corebox-os/corebox/pkg/control/rollout"
 	"github.com/corebox-os/corebox/pkg/control/runner"
 	"github.com/corebox-os/corebox/pkg/fleet/coordinator"
 	"github.com/corebox-os/corebox/pkg/git/remote"
@@ -35,6 +37,7 @@ import (
 	"github.com/corebox-os/corebox/pkg/model/layout"
 	"github.com/corebox-os/corebox/pkg/model/project"
 	nodeplan "github.com/corebox-os/corebox/pkg/node/plan"
+	"github.com/corebox-os/corebox/pkg/node/provision"
 )
 
 // A site is a fleet with the real plan, coordinator and follower, and one node. A config's text tells that node what to do with it.
@@ -44,7 +47,8 @@ type site struct {
 	files   map[string]string
 	changes []remote.Change   // newest first
 	held    map[string]string // the node's digests, by group
-	trial   map[string]string
+	texts   map[string][]byte // likewise
+	trial   []provision.GroupDocument
 	runs    map[string]int // how often the node has tried each text
 	isMute  bool           // the node does not say what it would lose
 }
@@ -56,7 +60,7 @@ func config(path, text string) string {
 func onSite(t *testing.T, first map[string]string, test func(*testing.T, *site)) {
 	dir := t.TempDir()
 	inFleet(t, func(t *testing.T, f *fleet) {
-		s := &site{fleet: f, files: map[string]string{}, held: map[string]string{}, runs: map[string]int{}}
+		s := &site{fleet: f, files: map[string]string{}, held: map[string]string{}, texts: map[string][]byte{}, runs: map[string]int{}}
 		f.store.Put(layout.Nodes+"n1", `{"name": "n1", "machineID": "n1"}`, 0)
 		f.store.Put(layout.Live+"n1", registry.Live.At("n1").Encode(registry.Status{Compose: project.OwnAbility}), 0)
 		s.commit("ann", first)
@@ -94,7 +98,8 @@ func (s *site) fetch(_ context.Context, r remote.Request) remote.Reply {
 		return remote.Reply{IsAncestor: true}
 	}
 	for name, text := range s.files {
-		if err := os.WriteFile(filepath.Join(r.Dir, name), []byte(text), 0o600); err != nil {
+		name = filepath.Join(r.Dir, name)
+		if err := errors.Join(os.MkdirAll(filepath.Dir(name), 0o700), os.WriteFile(name, []byte(text), 0o600)); err != nil {
 			return remote.Reply{Failure: err.Error()}
 		}
 	}
@@ -110,21 +115,26 @@ func (s *site) obey(ctx context.Context, r follower.Request) (reply follower.Rep
 	defer s.mu.Unlock()
 	switch r.Verb {
 	case follower.Try:
-		s.trial = map[string]string{}
+		s.trial = r.Trial.Documents
 		for _, d := range r.Trial.Documents {
-			s.trial[d.Group] = d.Digest
 			if strings.Contains(string(d.Text), "broken") {
 				s.runs[d.Group]++
 				reply.Failure = "it does not start"
 			}
 		}
 	case follower.Confirm:
-		maps.Copy(s.held, s.trial)
+		for _, d := range s.trial {
+			s.held[d.Group], s.texts[d.Group] = d.Digest, d.Text
+		}
 		maps.DeleteFunc(s.held, func(_, digest string) bool { return digest == "" })
 	default:
 		reply.Held = maps.Clone(s.held)
 	}
 	return reply, nil
+}
+
+func anyHas(configs map[string][]byte, word string) bool {
+	return slices.ContainsFunc(slices.Collect(maps.Values(configs)), func(text []byte) bool { return strings.Contains(string(text), word) })
 }
 
 // Call implements nodeapi.Transport.
@@ -142,10 +152,10 @@ func (s *site) Call(_ context.Context, _ registry.Node, r nodeapi.Request, each 
 		return context.DeadlineExceeded
 	}
 	var lost nodeplan.Losses
-	for _, text := range configs {
-		if strings.Contains(string(text), "locks") {
-			lost.Ports = []uint16{22}
-		}
+	next := maps.Clone(s.texts)
+	maps.Copy(next, configs)
+	if anyHas(configs, "locks") || anyHas(s.texts, "admin") && !anyHas(next, "admin") {
+		lost.Ports = []uint16{22}
 	}
 	return each(json.RawMessage(keyspace.Key[nodeplan.Losses]("").Encode(lost)))
 }
@@ -185,6 +195,30 @@ func (s *site) approve(code string) {
 	next, _, err := now.Approve(code, now.Dossiers)
 	require.NoError(s.t, err)
 	s.follow(func(settings *gitsource.Settings) { *settings = next })
+	synctest.Sleep(interval)
+}
+
+func (s *site) groups() *catalog.Catalog {
+	groups, err := catalog.Open(s.t.Context(), s.operator, nil)
+	require.NoError(s.t, err)
+	return groups
+}
+
+func (s *site) latest(group string) rollout.Revision { return s.groups().Groups[group].Latest() }
+
+func (s *site) setByHand(group, text string) { s.setFrom(nil, group, text) }
+
+func (s *site) setFrom(directory *catalog.Declaration, group, text string) {
+	groups := s.groups()
+	d := groups.Draft(group, []byte(text))
+	d.Declaration = directory
+	_, _, err := catalog.Writer{Store: s.operator}.Set(s.t.Context(), groups, d, "bob")
+	require.NoError(s.t, err)
+	synctest.Sleep(interval)
+}
+
+func (s *site) operate(group string, act func(catalog.Writer, context.Context, *catalog.Catalog, string) error) {
+	require.NoError(s.t, act(catalog.Writer{Store: s.operator}, s.t.Context(), s.groups(), group))
 	synctest.Sleep(interval)
 }
 
@@ -284,10 +318,7 @@ func TestANodeThatIsSilentChecksTheRevisionItself(t *testing.T) {
 
 func TestOnlyACommitReplacesAChangeByHand(t *testing.T) {
 	onSite(t, map[string]string{"typo.bu": "{", "web.bu": config("web", "1")}, func(t *testing.T, s *site) {
-		groups, err := catalog.Open(t.Context(), s.operator, nil)
-		require.NoError(t, err)
-		_, _, err = catalog.Writer{Store: s.operator}.Set(t.Context(), groups, groups.Draft("web", []byte(config("web", "mine"))), "bob")
-		require.NoError(t, err)
+		s.setByHand("web", config("web", "mine"))
 		synctest.Sleep(time.Hour)
 		require.Equal(t, "bob", s.web().Latest().Author)
 		s.push(map[string]string{"README.md": "text"})

@@ -139,7 +139,7 @@ func (l *leader) advance(m runner.Moment) runner.Steps {
 	if l.polled == nil {
 		return runner.Steps{}
 	}
-	p, next := *l.polled, l.stored
+	p, next := *l.polled, l.stored.completed(l.groups, m.Now)
 	next.Unreadable, next.Polled = p.failure, l.settings.Version
 	forget := func() { l.polled = nil }
 	if p.failure != "" {
@@ -149,6 +149,8 @@ func (l *leader) advance(m runner.Moment) runner.Steps {
 	hasOtherSecrets := !maps.Equal(p.secrets, l.triedWith)
 	hasVariables := hasOtherSecrets && hasNewVariables(next.Attempt, p.secrets)
 	isRetry := (l.polls >= l.retryAt || hasOtherSecrets) && !next.Attempt.Outcome.IsFinal()
+	hasNewSettings := l.stored.Polled != l.settings.Version
+	mayHaveNewSigners := hasNewSettings && l.settings.Signers.Count() > 0 // who have to vouch for the commit too
 	isInTheWay := hasVariables || awaitsRetry(next.Results) && m.Now.Sub(l.triedAt) >= longTry
 	tries := l.tries + 1
 	switch {
@@ -158,7 +160,7 @@ func (l *leader) advance(m runner.Moment) runner.Steps {
 		return l.save(next, forget)
 	case isNew:
 		next, tries = next.begun(l.settings, p.head, l.groups, m.Now), 1
-	case hasVariables, isRetry && l.stored.Polled != l.settings.Version: // as after a consent
+	case hasVariables, mayHaveNewSigners, isRetry && hasNewSettings: // as after a consent
 		next, tries = next.resumed(m.Now), 1
 	case !isRetry:
 		steps := l.save(next, forget)
@@ -168,7 +170,8 @@ func (l *leader) advance(m runner.Moment) runner.Steps {
 		return steps
 	}
 	steps := l.save(next, func() { l.polled, l.tries, l.triedWith, l.triedAt = nil, tries, p.secrets, m.Now })
-	steps.Stop, steps.Jobs = []string{driftJob}, []runner.Job{l.try(try{Repository: p.repository, Attempt: next.Attempt})}
+	t := try{Repository: p.repository, Attempt: next.Attempt, HasNewVariables: hasNewVariables(next.Attempt, p.secrets)}
+	steps.Stop, steps.Jobs = []string{driftJob}, []runner.Job{l.try(t)}
 	return steps
 }
 

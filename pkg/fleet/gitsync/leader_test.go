@@ -130,7 +130,7 @@ func (f *fleet) apply(ctx context.Context, store *clientv3.Client, t *try, repli
 	}
 	t.Attempt.Commit.Author = "ann@example.com"
 	ctx, err := t.start(ctx, store, func(p progress) progress {
-		p.Groups = map[string]string{"web": ""}
+		p.Groups, p.Read = map[string]string{"web": ""}, t.Attempt.Head
 		return p
 	})
 	if err != nil {
@@ -344,5 +344,15 @@ func TestAPauseTakesNoCommitAndKeepsTheSettings(t *testing.T) {
 		f.follow(func(s *gitsource.Settings) { s.IsPaused = false })
 		require.Equal(t, []string{"one", "two"}, f.revisions())
 		require.False(t, f.state().Attempt.IsAsked, "or it would run what has failed")
+	})
+}
+
+func TestNewSignersHaveTheCommitCheckedAgainWithoutARequest(t *testing.T) {
+	inFleet(t, func(t *testing.T, f *fleet) {
+		f.start("a")
+		f.follow(func(s *gitsource.Settings) { s.Signers.SSH = []string{"key"} })
+		synctest.Sleep(time.Hour)
+		require.Len(t, f.tries, 2)
+		require.False(t, f.state().Attempt.IsAsked)
 	})
 }

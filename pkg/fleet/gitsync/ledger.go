@@ -33,6 +33,8 @@ type ledger struct {
 	stored   progress // when the try began
 	changes  []remote.Change
 	paths    paths
+	// hasNewVariables is that of the try.
+	hasNewVariables bool
 	// reported is called after each Report.
 	reported func()
 
@@ -72,10 +74,12 @@ func (l *ledger) Treat(w catalog.Wanted) catalog.Treatment {
 	defer l.mu.Unlock()
 	e, file := l.entry(w.Group), l.paths.inDir(w.File)
 	h := history{last: e.Result, dossier: e.Dossier, group: w.History, before: l.attempt.Before[w.Group], applied: l.stored.Groups[w.Group]}
+	h.hasNewVariables = l.hasNewVariables
 	t := h.treatment(l.attempt, w.Content)
 	e.isRead = true
 	if t == catalog.Leave {
-		e.Content = w.Content
+		e.Content, e.File = w.Content, cmp.Or(e.File, file) // which a recovery or an earlier release has not kept
+		e.WasApplied = e.WasApplied || e.Outcome == gitsource.Applied
 		return t
 	}
 	if e.Content != w.Content || e.IsUnreadable {

@@ -4,6 +4,8 @@ package gitsync
 
 import (
 	"bytes"
+	"cmp"
+	"maps"
 	"slices"
 	"strings"
 	"time"
@@ -49,6 +51,29 @@ func (p progress) begun(settings gitsource.Settings, head string, groups map[str
 		p.Source, p.Groups, p.Results, p.Read, p.Drift = settings.Source(), nil, nil, "", nil
 	}
 	p.Attempt, p.details = newAttempt(p.Attempt, gitsource.Cause{Head: head, Request: settings.Request}, groups, now.UTC()), gitsource.Details{}
+	return p
+}
+
+// completed adds what a recovery or an earlier release has not kept of a commit that had ended.
+func (p progress) completed(groups map[string]rollout.Group, now time.Time) progress {
+	a := p.Attempt
+	if p.Read != "" || !a.Outcome.IsFinal() {
+		return p
+	}
+	p.Read = a.Head
+	isRecovered := a.Before == nil && cmp.Or(slices.Collect(maps.Values(p.Groups))...) == ""
+	if isRecovered { // whose revisions are no changes by hand
+		p.Attempt.Before = newAttempt(a, a.Cause, groups, now).Before
+	}
+	switch {
+	case a.Outcome == gitsource.Failed && len(p.Results) > 0: // a try has to note what has failed BEFORE the next commit
+		return p.resumed(now)
+	case a.Outcome == gitsource.Applied && len(p.Results) == 0:
+		p.Results = map[string]gitsource.Result{}
+		for name := range p.Groups {
+			p.Results[name] = gitsource.Result{Commit: a.Commit, Outcome: gitsource.Applied, Seen: a.Cause}
+		}
+	}
 	return p
 }
 

@@ -31,6 +31,8 @@ import (
 type try struct {
 	Repository remote.Repository
 	Attempt    gitsource.Attempt
+	// HasNewVariables says that a secret of some project has changed since the last try.
+	HasNewVariables bool
 }
 
 // carryOut fails only if ctx ends or the store fails, which leaves the attempt to the next try.
@@ -49,7 +51,7 @@ func (r Replica) carryOut(ctx context.Context, store *clientv3.Client, t try) (v
 	v := verdictOfFetch(reply)
 	if reply.Failure == "" {
 		l := &ledger{
-			attempt: c.Attempt, approval: t.Repository.Settings.Approval, stored: stored, changes: reply.Changes,
+			attempt: c.Attempt, approval: t.Repository.Settings.Approval, stored: stored, changes: reply.Changes, hasNewVariables: t.HasNewVariables,
 			paths: paths{root: c.root(), dir: t.Repository.Settings.Path}, entries: map[string]*entry{},
 		}
 		v, err = c.apply(ctx, store, l)
