@@ -200,7 +200,7 @@ const (
 func (n *node) campaign() {
 	f, log, ctx := n.f, storetest.Quiet(), n.ctx
 	elections := map[string]runner.Election{
-		asCoordinator: coordinator.Election(log, autoupdate.Controller(autoupdate.Replica{Log: log, LookUp: f.lookUp})),
+		asCoordinator: coordinator.Election(log, autoupdate.Controller(autoupdate.Replica{Log: log, LookUp: f.lookUp, Nodes: planners{f: f}})),
 		asDriver:      upgrader.Election(n.Name, updaters{n}, openBundle, log),
 		asGitsync:     gitsync.Election(gitsync.Replica{Log: log, Head: f.readHead, Fetch: f.fetch, Nodes: planners{f: f}, Dir: filepath.Join(f.dir, n.Name), Drift: noDrift}),
 	}

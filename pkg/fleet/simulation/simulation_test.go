@@ -107,6 +107,23 @@ func (s story) fault(f *fleet) {
 	})
 }
 
+// tempt gives the follower a reason to do what it must not. That takes an order of steps which rarely comes by chance.
+func (s story) tempt(f *fleet) {
+	switch s.IntN(4) {
+	case 0:
+		f.commit(users, content{locksOut: true})
+		synctest.Sleep(30 * time.Second)
+		if err := f.changeByHand(); err != nil {
+			f.note("the command fails: " + err.Error())
+		}
+		synctest.Sleep(time.Minute) // in which the commit is tried again
+	case 1:
+		f.commit(base, content{isBroken: s.hasBadChanges})
+		synctest.Sleep(time.Minute)
+		f.commit("", content{})
+	}
+}
+
 func (s story) tell(f *fleet) {
 	for range 12 {
 		if s.hasFaults && s.IntN(5) < 2 {
@@ -116,6 +133,7 @@ func (s story) tell(f *fleet) {
 		}
 		synctest.Sleep(s.between(0, 25*time.Second))
 	}
+	s.tempt(f)
 	if s.hasFaults {
 		synctest.Sleep(2 * time.Minute) // in which the last one ends
 	}
