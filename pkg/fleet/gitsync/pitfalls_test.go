@@ -170,3 +170,14 @@ func TestACommitNeedsConsentToLoseAFileOfATree(t *testing.T) {
 		s.requireTable("a c1 applied", "web c3 applied")
 	})
 }
+
+func TestWhatHadFailedStaysFailedAfterARecovery(t *testing.T) {
+	onSite(t, twoGroups("1", "1"), func(t *testing.T, s *site) {
+		s.push(map[string]string{"a.bu": config("a", "broken")})
+		tries := s.timesTried("a")
+		s.restart(gitsource.Record.Lasting, func() { s.setByHand("a", config("a", "1")) })
+		s.push(map[string]string{"README.md": "text"})
+		require.Equal(t, tries, s.timesTried("a"))
+		require.Equal(t, gitsource.Failed, s.state().Results["a"].Outcome)
+	})
+}
