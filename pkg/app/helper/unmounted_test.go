@@ -10,7 +10,7 @@ import (
 
 func TestALeftoverGoesIntoAVolume(t *testing.T) {
 	t.Parallel()
-	n := newLab(t).first
+	n := newLab(t, "role=shop").first
 	deploy := func(keys string) string {
 		n.deploy("shop", "services: {web: {<<: *app, "+keys+"}}\nvolumes: {data: {}}")
 		return "cd shop; appctl deploy 2>&1 "

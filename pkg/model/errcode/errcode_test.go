@@ -15,7 +15,7 @@ func TestACauseSurvivesWrappingAndTheWire(t *testing.T) {
 	require.ErrorIs(t, err, io.EOF)
 	arrived := CauseOf(err).Received(err.Error())
 	require.EqualError(t, arrived, "first\nn1: service db EOF")
-	require.Equal(t, Cause{Crashed, "db"}, CauseOf(arrived))
+	require.Equal(t, Cause{Code: Crashed, Service: "db"}, CauseOf(arrived))
 	require.ErrorIs(t, arrived, Crashed)
 	require.NotErrorIs(t, arrived, Unhealthy)
 	require.Equal(t, Cause{BadSnapshot, "db"}, CauseOf(BadSnapshot.Mark(err)))
