@@ -127,7 +127,8 @@ func (r followingReport) findings(words advice.Words) (rows [][]string) {
 	add := func(label, subject string, texts ...string) {
 		for _, text := range texts {
 			for line := range strings.Lines(text) {
-				rows = append(rows, []string{label, subject + strings.TrimPrefix(strings.TrimRight(line, "\n"), "group "+subject)})
+				line = strings.TrimPrefix(strings.TrimPrefix(line, "group "+subject), subject)
+				rows = append(rows, []string{label, subject + strings.TrimRight(line, "\n")})
 			}
 		}
 	}

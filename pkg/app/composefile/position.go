@@ -38,6 +38,9 @@ func (r *reader) failure(err error) project.Loaded {
 	if file, isBroken := lists.Find(r.sources.files, func(s *source) bool { return s.syntax != nil }); isBroken {
 		failed.File = file.name
 		_, _ = fmt.Sscanf(file.syntax.Error(), "yaml: line %d:", &failed.Line) // the library has no type for it, and sometimes no line
+		if at := strings.LastIndex(failed.Failure, "yaml: line "); at >= 0 {   // Compose's parser names the line of the fault, and not that of its block
+			_, _ = fmt.Sscanf(failed.Failure[at:], "yaml: line %d", &failed.Line)
+		}
 	}
 	return failed
 }

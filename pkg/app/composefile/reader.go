@@ -174,7 +174,8 @@ func (r *reader) Levels() []logrus.Level { return []logrus.Level{logrus.WarnLeve
 
 // Fire implements logrus.Hook.
 func (r *reader) Fire(entry *logrus.Entry) error {
-	if !r.dollars.givesAway(entry.Message) {
+	isRefused := r.request.Checkout != nil && strings.HasSuffix(entry.Message, "Defaulting to a blank string.") // see checkSet
+	if !r.dollars.givesAway(entry.Message) && !isRefused {
 		r.warnf("%s", entry.Message)
 	}
 	return nil

@@ -85,12 +85,18 @@ func (l *ledger) Treat(w catalog.Wanted) catalog.Treatment {
 	if e.Content != w.Content || e.IsUnreadable {
 		commit := l.attempt.Commit
 		commit.Author = cmp.Or(authorsOf(cmp.Or(file, e.File), l.changes), commit.Author)
-		e.Commit, e.IsUnreadable = commit, false
+		if e.Seen.Head == commit.ID && e.Content != "" && !e.IsUnreadable {
+			commit.Author = "a changed secret"
+		}
+		e.Commit, e.IsUnreadable, e.Notes = commit, false, nil
 	}
 	if e.Content != w.Content {
 		e.Result, e.Dossier = gitsource.Result{Commit: e.Commit, Before: h.before}, gitsource.Dossier{Content: w.Content}
 	}
-	if t == catalog.Roll {
+	if e.Before == 0 && h.personSince(0) != "" { // who has created the group since its plan, as by a rename
+		e.Risks = nil
+	}
+	if t == catalog.Roll || t == catalog.Retry || t == catalog.Restore {
 		e.Before = w.History.Latest().Number
 	}
 	e.File, e.Line = file, 0
@@ -171,7 +177,7 @@ func (l *ledger) take(results ...apps.GroupResult) {
 		if g.Outcome == apps.Left || e.isSettled { // whose later failures are problems of its nodes
 			continue
 		}
-		if len(e.notes) > 0 {
+		if len(e.notes) > 0 || g.Outcome == apps.Refused {
 			e.Notes = e.notes
 		}
 		e.Outcome, e.Reason = e.outcomeOf(g)

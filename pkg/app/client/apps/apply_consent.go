@@ -3,6 +3,7 @@ package apps
 import (
 	"context"
 	"fmt"
+	"path/filepath"
 	"slices"
 
 	"github.com/corebox-os/corebox/pkg/app/client/plan"
@@ -50,8 +51,12 @@ func (a *DirectoryChange) consentsOf(change *Change) (all []MissingConsent) {
 
 // needConsentToStartEmpty is for a new application that looks like an old one.
 func (a *DirectoryChange) needConsentToStartEmpty(group string) {
+	file := filepath.Join(a.request.Dir, a.dir.Files[group])
+	if a.request.Checkout != "" {
+		file, _ = filepath.Rel(a.request.Checkout, file) // which has the directory
+	}
 	for _, old := range a.dir.Formers[group] {
-		rename := a.client.Words.Quote("rename", old, group, "-f", a.dir.Files[group])
+		rename := a.client.Words.Quote("rename", old, group, "-f", file)
 		text := fmt.Sprintf("it starts empty, without the data of %s; if it is that application under a new name, %s takes the data along", old, rename)
 		a.sayf("risk: %s: %s", group, text)
 		a.need(a.consentTo(group, "empty beside "+old, text, fmt.Sprintf("starts %s without the data of %s", group, old)))

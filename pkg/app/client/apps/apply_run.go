@@ -281,6 +281,9 @@ func (c *course) conclude(ctx context.Context, client *Client, group string, suc
 	isForLaterNodes := s.Problem != "" && s.Settled() && selected == 0 && len(s.Target.Services) == 0
 	switch {
 	case !isOurs, s.HasFailed():
+		if isOurs && s.Failure != nil && c.request.Ledger != nil { // a command has printed it
+			err = fmt.Errorf("%w; %s", err, s.Failure.Reason)
+		}
 		c.end(group, GroupResult{Outcome: Failed, Err: err, HasHalted: isOurs && !now.LacksConsent(group)})
 	case s.IsStopped():
 		c.warn(err.Error())

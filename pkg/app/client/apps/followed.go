@@ -13,7 +13,7 @@ import (
 
 // warnOfFollowed tells a person that a change of a group will not last.
 func (c *Client) warnOfFollowed(change *Change) {
-	replaced := []plan.Verb{plan.Deploy, plan.Apply, plan.Rollback, plan.Stop, plan.Scale, plan.Remove, plan.Rename, plan.Restore}
+	replaced := []plan.Verb{plan.Deploy, plan.Apply, plan.Rollback, plan.Stop, plan.Scale, plan.Remove, plan.Restore}
 	if !change.facts.IsRevision || !slices.Contains(replaced, change.facts.Intent.Verb) || gitsource.IsCommitAuthor(c.Author) {
 		return
 	}

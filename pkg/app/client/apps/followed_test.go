@@ -192,3 +192,14 @@ func TestADirectoryNeedsConsentToLockTheAdministratorsOut(t *testing.T) {
 	_, err = c.propose("commit 2", nodes, next, agreed)
 	require.NoError(t, err)
 }
+
+func TestARenameKeepsTheVariablesOfAFollowedProject(t *testing.T) {
+	c := newCluster(t)
+	c.mustApply(directory{"blog.yaml": `{"services": {}, "Token": "first", "File": {"Web": "1"}}`}, at(1), "blog 1 rolled out")
+	c.put(layout.FollowState, encode(gitsource.State{Groups: map[string]string{"blog": ""}}))
+	file := filepath.Join(t.TempDir(), "compose.yaml")
+	require.NoError(t, os.WriteFile(file, []byte(blogWith("1")["blog.yaml"]), 0o600))
+	change, err := c.nodectl().Plan(t.Context(), plan.Intent{Verb: plan.Rename, Application: "blog", NewName: "news", Source: Source{Files: []string{file}, Log: io.Discard}})
+	require.NoError(t, err)
+	require.Equal(t, "first", change.facts.Wanted.Services[0].Variables["TOKEN"])
+}

@@ -1,6 +1,7 @@
 package apps
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -56,6 +57,7 @@ type source struct {
 	File     file
 	DataNode string
 	Name     string
+	Token    string // the variable TOKEN, for a project without data
 }
 
 func firstFile() file {
@@ -99,7 +101,15 @@ func load() error {
 	loaded.Identity = project.Identity{Name: written.Name, IsNamed: written.Name != ""}
 	f := written.File
 	if f.DB == "" { // so it has no data
-		add(f.web(request.Group))
+		web := f.web(request.Group)
+		if request.Checkout != nil {
+			written.Token = cmp.Or(written.Token, request.Checkout.ByHand.Variables["TOKEN"])
+		}
+		if written.Token != "" {
+			web.Variables = map[string]string{"TOKEN": written.Token}
+			loaded.Inputs.Variables = web.Variables
+		}
+		add(web)
 		return json.NewEncoder(os.Stdout).Encode(loaded)
 	}
 	add(f.db(request.Group))

@@ -69,7 +69,11 @@ func (c *Catalog) Renaming(ctx context.Context, from, to string, s plan.Source) 
 	if c.InEffect(to).Digest != "" {
 		return deletion, successor, fmt.Errorf("there is a group %s already; choose another name", to)
 	}
-	successor, options, err := c.read(ctx, to, source{Source: s, imagesOf: from})
+	renamed := source{Source: s, imagesOf: from}
+	if _, isFollowed := c.Followed.Groups[from]; isFollowed && len(s.EnvFiles) == 0 { // whose variables a checkout lacks
+		renamed.isInDirectory, renamed.variablesOf = true, from
+	}
+	successor, options, err := c.read(ctx, to, renamed)
 	if err != nil {
 		return deletion, successor, err
 	}

@@ -1,6 +1,7 @@
 package catalog
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -26,15 +27,21 @@ func (c *Catalog) addCheckout(ctx context.Context, request *project.LoadRequest,
 		return fmt.Errorf("cannot read the secrets with its variables: %w", err)
 	}
 	request.Checkout = &project.Checkout{Root: s.Checkout, Secrets: secrets}
-	if _, isFollowed := c.Followed.Groups[request.Group]; !isFollowed && s.Checkout == "" { // or no variable could ever be removed
+	group := cmp.Or(s.variablesOf, request.Group)
+	if _, isFollowed := c.Followed.Groups[group]; !isFollowed && s.Checkout == "" { // or no variable could ever be removed
 		return nil
 	}
-	last, err := c.inputsAt(ctx, request.Group, c.lastDeployed(request.Group))
+	last, err := c.inputsAt(ctx, group, c.lastDeployed(group))
 	if err != nil {
 		return fmt.Errorf("cannot read the variables of its last deploy: %w", err)
 	}
+	if s.variablesOf != "" { // also those from the secrets of the former name
+		last.ByHand = nil
+	}
 	request.Checkout.ByHand = last.LastByHand()
-	request.Profiles = request.Checkout.ByHand.Profiles
+	if len(request.Profiles) == 0 {
+		request.Profiles = request.Checkout.ByHand.Profiles
+	}
 	return nil
 }
 

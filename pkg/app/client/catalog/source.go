@@ -29,6 +29,8 @@ type source struct {
 	plan.Source
 	isCompose bool   // whatever the files look like
 	imagesOf  string // the former name of the group, whose images stay although their tags may have moved
+	// variablesOf is that former name, if the variables that its files lack stay too.
+	variablesOf string
 	// buildsNothing is for a draft that is only compared.
 	buildsNothing bool
 	// needsHistory is for a draft that probably changes something, so that its plan looks at the earlier definitions.

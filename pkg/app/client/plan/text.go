@@ -94,7 +94,7 @@ func (r Risk) Text(words advice.Words, application string) string {
 		if r.Service == "" {
 			service = "group " + application
 		}
-		return fmt.Sprintf("%s loses %s, which no commit has had; commit what it needs, or move that to a secret of the cluster", service, r.Object)
+		return fmt.Sprintf("%s loses %s, which no applied commit has had; commit what it needs, or move that to a secret of the cluster", service, r.Object)
 	case DatabaseCloses:
 		return r.textOfPort(service) + ", so the clients of its database there are locked out"
 	case PortOpens, PortCloses:

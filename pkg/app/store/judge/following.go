@@ -16,16 +16,14 @@ import (
 
 // Following says why the cluster lacks the newest commit of its repository, and what has drifted from the one that it has.
 func Following(r gitsource.Record, groups []rollout.Status) (all []finding.Finding) {
-	if r.Settings.IsPaused && !r.IsRehearsal {
-		remedy := finding.Advise("%s goes on", finding.Nodectl("follow", "--resume"))
-		return []finding.Finding{{Kind: finding.Git, Name: "repository", Severity: finding.Warning, Cause: "following is paused, so no commit arrives", Remedy: remedy}}
-	}
-	if !r.IsActive() {
+	switch {
+	case r.Settings.URL == "", r.IsRehearsal:
 		return nil
-	}
-	if r.Leader == "" {
-		cause := "no replica follows the repository"
-		all = append(all, finding.Finding{Kind: finding.Git, Name: "replica", Cause: cause, MayPass: true})
+	case r.Settings.IsPaused:
+		remedy := finding.Advise("%s goes on", finding.Nodectl("follow", "--resume"))
+		all = append(all, finding.Finding{Kind: finding.Git, Name: "pause", Severity: finding.Warning, Cause: "no commit arrives", Remedy: remedy})
+	case r.Leader == "":
+		all = append(all, finding.Finding{Kind: finding.Git, Name: "replica", Cause: "no replica follows the repository", MayPass: true})
 	}
 	if r.State.Unreadable != "" {
 		all = append(all, finding.Finding{Kind: finding.Git, Name: "repository", Cause: "cannot read it: " + r.State.Unreadable, MayPass: true})

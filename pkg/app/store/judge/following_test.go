@@ -39,7 +39,8 @@ func TestWhatFollowingReports(t *testing.T) {
 		"cluster: warning: drift web: bob has changed the group after" + repair,
 	}, lines())
 	r.Settings.IsPaused = true
-	require.Equal(t, []string{"cluster: warning: git repository: following is paused, so no commit arrives; 'nodectl follow --resume' goes on"}, lines())
+	require.Equal(t, "cluster: warning: git pause: no commit arrives; 'nodectl follow --resume' goes on", lines()[0])
+	require.Len(t, lines(), 6, "a pause resolves nothing")
 	r.IsRehearsal = true
 	require.Empty(t, lines())
 }
