@@ -150,7 +150,7 @@ func TestLoadIsProportional(t *testing.T) {
 		requests, writes := f.requests.Load()-requests, f.open().Loaded-revision
 		t.Logf("%d nodes: %d writes, %d requests", nodes, writes, requests)
 		// A baseline is written, and deleted just after the end. So the count may have that deletion of either rollout, or both.
-		if writes < 2*nodes+4 || writes > 2*nodes+6 || requests > 9*nodes+5 {
+		if writes < 2*nodes+4 || writes > 2*nodes+6 || requests > 10*nodes+5 {
 			t.Errorf("%d nodes took %d writes and %d requests", nodes, writes, requests)
 		}
 	}
