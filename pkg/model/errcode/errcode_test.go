@@ -18,7 +18,7 @@ func TestACauseSurvivesWrappingAndTheWire(t *testing.T) {
 	require.Equal(t, Cause{Code: Crashed, Service: "db"}, CauseOf(arrived))
 	require.ErrorIs(t, arrived, Crashed)
 	require.NotErrorIs(t, arrived, Unhealthy)
-	require.Equal(t, Cause{BadSnapshot, "db"}, CauseOf(BadSnapshot.Mark(err)))
+	require.Equal(t, Cause{Code: BadSnapshot, Service: "db"}, CauseOf(BadSnapshot.Mark(err)))
 }
 
 func TestNoErrorHasNoCode(t *testing.T) {
