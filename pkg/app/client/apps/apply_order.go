@@ -42,6 +42,8 @@ func (a *DirectoryChange) tasks(ctx context.Context) (all []task) {
 // follows reports whether a draft may use what an earlier one brings.
 func (a *DirectoryChange) follows(ctx context.Context, d, earlier catalog.Draft) bool {
 	switch {
+	case d.Text == nil && len(d.Together) == 0 && !a.request.KeepGoing: // so that a failure deletes nothing
+		return earlier.Text != nil
 	case !mayMeet(d, earlier), len(d.Together) > 0:
 		return false
 	case a.plans[d.Group] == nil:
