@@ -35,8 +35,8 @@ func (e *Engine) closesMetadata(ask container.CreateRequest) (bool, error) {
 		_, err := confine.Identify("/") // only a cgroup v2 tells such a container's packets apart
 		canFilter = canFilter && err == nil
 	}
-	isDeployed := ask.Config.Labels[group.GroupLabel] != ""
-	closes, err := egress.ClosesMetadata(ask.Config.Labels, canFilter && !isDeployed)
+	isDeployed := ask.Labels[group.GroupLabel] != ""
+	closes, err := egress.ClosesMetadata(ask.Labels, canFilter && !isDeployed)
 	if err != nil {
 		return false, wrong("%v", err)
 	}

@@ -153,10 +153,10 @@ func (w *world) awaitRefused(head commit) error {
 		return err
 	}
 	where := head.brokenFile()
-	switch {
-	case head.fault == "syntax":
+	switch head.fault {
+	case "syntax":
 		where += ":" // before its line
-	case head.fault == "unit": // the problem names the group
+	case "unit": // the problem names the group
 		where = "has failed"
 	}
 	if err := w.findProblem("git ", where, true); err != nil {
