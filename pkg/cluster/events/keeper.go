@@ -111,7 +111,7 @@ func (k Keeper) emptyInbox(ctx context.Context) error {
 
 // NodeVerbs returns the verbs for which a node may name its caller as the author.
 func NodeVerbs() []string {
-	return []string{"exec", "run", "cp", "forward", "restart", "reboot", "boot", "upgrade", "repair", "open", "delete-leftovers", "docker"}
+	return []string{"exec", "run", "cp", "forward", "restart", "reboot", "boot", "upgrade", "repair", "open", "salvage", "delete-leftovers", "docker"}
 }
 
 // admit takes a key of the inbox, whose node the store has verified. Whoever is root on that node may have written the value.
