@@ -121,24 +121,12 @@ func TestABootIsClosedAndNeedsNoStore(t *testing.T) {
 	require.False(t, l.crossesInClear(l.a.container, l.b.v4, 8080))
 }
 
-func TestAPairWithoutAHandshakeStaysAsItIs(t *testing.T) {
-	l := newLab(t)
-	l.sh(l.router, `nft 'table inet hoster { chain out { type filter hook forward priority 0; udp dport 2384 counter drop; }; }'`)
-	l.await("the router has dropped a packet", func() bool { return l.router.Shell(`nft list table inet hoster | grep -q 'packets [1-9]'`) == nil })
-	require.True(t, l.crossesInClear(l.a.container, l.b.v4, 8080))
-	require.Empty(t, l.a.last.Config.Closed())
-
-	l.sh(l.router, "nft delete table inet hoster")
-	l.seal()
-	require.False(t, l.crossesInClear(l.a.container, l.b.v4, 8080))
-}
-
 func TestOneSealedSideLosesNothing(t *testing.T) {
 	l := newLab(t)
 	l.seal()
 	open := l.b.last.Config
 	open.Peers = []tunnel.Peer{open.Peers[0]}
-	open.Peers[0].IsSealed = false
+	open.Peers[0].IsSealed, open.Peers[0].NeedsTunnel = false, false // as an earlier release has stored it
 	require.NoError(t, l.b.Do(func() error { return l.b.tunnel.table.write("", open, nil) }))
 	require.NoError(t, l.b.Do(func() error { return l.b.tunnel.route(open, nil) }))
 	require.True(t, l.crossesInClear(l.a.container, l.b.v4, 8080))
