@@ -16,6 +16,7 @@ import (
 	"github.com/corebox-os/corebox/pkg/app/client/catalog"
 	"github.com/corebox-os/corebox/pkg/base/lists"
 	"github.com/corebox-os/corebox/pkg/git/remote"
+	"github.com/corebox-os/corebox/pkg/model/clusterfile"
 	"github.com/corebox-os/corebox/pkg/model/gitsource"
 )
 
@@ -248,6 +249,9 @@ func (l *ledger) into(p progress) progress {
 			continue
 		}
 		p.Results[name], p.dossiers[name] = e.Result, e.Dossier
+		if clusterfile.IsPart(name) {
+			continue
+		}
 		groups[name] = cmp.Or(e.digest, groups[name])
 		if e.digest != "" { // Run repairs it
 			delete(drift, name)

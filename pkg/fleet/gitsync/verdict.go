@@ -61,7 +61,7 @@ func (p paths) inDir(file string) string {
 func (p paths) verdictOf(err error) verdict {
 	details := gitsource.Details{Error: fmt.Sprintf("%.*s", maxError, p.shorten(err.Error()))}
 	if refusal, isRefusal := errors.AsType[*apps.ConfigError](err); isRefusal {
-		return verdict{Outcome: gitsource.Invalid, File: p.inDir(refusal.File), Reason: "its groups cannot be listed", Details: details}
+		return verdict{Outcome: gitsource.Invalid, File: p.inDir(refusal.File), Line: refusal.Line, Reason: "its groups cannot be listed", Details: details}
 	}
 	return verdict{Outcome: gitsource.Delayed, Reason: "it cannot be planned now", Details: details}
 }

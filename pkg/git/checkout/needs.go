@@ -14,6 +14,7 @@ import (
 	"github.com/go-git/go-git/v5/plumbing"
 
 	"github.com/corebox-os/corebox/pkg/box/quadlet"
+	"github.com/corebox-os/corebox/pkg/model/clusterfile"
 	"github.com/corebox-os/corebox/pkg/node/config/document"
 )
 
@@ -28,6 +29,7 @@ func (w *writer) writeNeeded(ctx context.Context, applied string) error {
 	for len(w.omitted) > 0 { // a large file may be a config, which names others
 		s := survey{top: top, needs: map[string]need{}}
 		s.visit(applied, unneeded)
+		s.visitGroups(applied)
 		if names := s.among(w.omitted, needed); len(names) > 0 {
 			if err := w.replace(ctx, names); err != nil {
 				return err
@@ -103,6 +105,19 @@ func (s survey) visit(name string, n need) {
 	if mayBeConfig(name) {
 		text, _ := os.ReadFile(full) // a directory has none
 		s.visitPathsIn(name, string(document.Normalize(text)))
+	}
+}
+
+// visitGroups looks at what corebox.yaml names outside its directory.
+func (s survey) visitGroups(dir string) {
+	text, _ := os.ReadFile(filepath.Join(s.top, dir, clusterfile.Name)) // it is optional
+	if groups := document.Parse("", document.Normalize(text), new(document.Report)).Get("groups"); groups != nil {
+		for _, g := range groups.Children {
+			matches, _ := fs.Glob(os.DirFS(s.top), path.Join(dir, g.Get("path").Value())) // reading the directory reports a bad pattern
+			for _, match := range matches {
+				s.visit(match, unneeded)
+			}
+		}
 	}
 }
 

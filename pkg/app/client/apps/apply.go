@@ -10,8 +10,11 @@ import (
 
 	"github.com/corebox-os/corebox/pkg/app/client/catalog"
 	"github.com/corebox-os/corebox/pkg/app/client/plan"
+	"github.com/corebox-os/corebox/pkg/base/lists"
+	"github.com/corebox-os/corebox/pkg/cluster/registry"
 	"github.com/corebox-os/corebox/pkg/control/rollout"
 	"github.com/corebox-os/corebox/pkg/model/advice"
+	"github.com/corebox-os/corebox/pkg/model/clusterfile"
 	"github.com/corebox-os/corebox/pkg/model/project"
 )
 
@@ -139,6 +142,9 @@ type DirectoryChange struct {
 	// older has the unchanged groups that are from a later commit. goesBack names the groups that need consent for that.
 	older    []catalog.Draft
 	goesBack []string
+	// parts are those of corebox.yaml that are not refused. relabelled has the nodes whose labels they change, as those will be.
+	parts      []*part
+	relabelled []registry.Node
 
 	mu     sync.Mutex // guards result while it runs
 	result ApplyResult
@@ -160,7 +166,13 @@ func (c *Client) ProposeDirectory(ctx context.Context, r ApplyRequest) (a *Direc
 	if r.Ledger != nil {
 		request.Treat = r.Ledger.Treat
 	}
-	a.dir, err = c.groups().ReadDirectory(ctx, request)
+	a.dir, err = catalog.OpenDirectory(request)
+	if err == nil {
+		err = a.planParts(ctx)
+	}
+	if err == nil {
+		a.dir, err = c.groups().ReadDirectory(ctx, a.dir)
+	}
 	a.subject = ""
 	if err != nil {
 		return a, err
@@ -181,7 +193,11 @@ func (c *Client) ProposeDirectory(ctx context.Context, r ApplyRequest) (a *Direc
 }
 
 // Result returns what is known of the groups so far. It must not be called during Run.
-func (a *DirectoryChange) Result() ApplyResult { return a.result }
+func (a *DirectoryChange) Result() ApplyResult {
+	result := a.result
+	result.Groups = slices.Concat(lists.Map(a.parts, func(p *part) GroupResult { return p.result }), result.Groups)
+	return result
+}
 
 // eachOnce is needed because a group is planned again before its rollout.
 func eachOnce(print func(line string)) func(line string) {
@@ -271,6 +287,8 @@ func (a *DirectoryChange) resultOf(group string) *GroupResult {
 // groupError names the group once. The errors of a rollout begin with it already.
 func groupError(group string, err error) error {
 	switch text := err.Error(); {
+	case clusterfile.IsPart(group):
+		return fmt.Errorf("%s: %w", group, err)
 	case strings.HasPrefix(text, "group "+group+": "):
 		return err
 	case strings.HasPrefix(text, group+": "):

@@ -66,6 +66,9 @@ func (a *DirectoryChange) needConsentToStartEmpty(group string) {
 // obtainConsent asks a person once for the whole directory.
 func (a *DirectoryChange) obtainConsent() error {
 	var missing []MissingConsent
+	for _, p := range a.parts {
+		missing = append(missing, a.risks[p.result.Name]...)
+	}
 	for _, d := range a.drafts() {
 		missing = append(missing, a.risks[d.Group]...)
 	}

@@ -39,11 +39,12 @@ func (a *DirectoryChange) Run(ctx context.Context) (ApplyResult, error) {
 	if a.request.DryRun {
 		a.findDrift(ctx)
 		a.result.Differs = a.result.Differs || len(a.dir.Steps)+len(a.result.Drifted) > 0
-		return a.result, nil
+		return a.Result(), nil
 	}
+	a.runParts(ctx)
 	a.keepLaterCommits()
 	if err := a.client.runner().MarkApplied(ctx, a.client.groups(), a.dir.Unchanged); err != nil {
-		return a.result, err
+		return a.Result(), err
 	}
 	c := &course{DirectoryChange: a, ended: map[string]chan struct{}{}, storing: make(chan struct{}, 1), watchers: make(chan struct{}, maxWatchers)}
 	tasks := a.tasks(ctx)
@@ -63,14 +64,14 @@ func (a *DirectoryChange) Run(ctx context.Context) (ApplyResult, error) {
 	if ctx.Err() == nil && !c.mustStop() {
 		a.repairDrift(ctx)
 	}
-	return a.result, a.failure(ctx)
+	return a.Result(), a.failure(ctx)
 }
 
 // failure joins those of all groups.
 func (a *DirectoryChange) failure(ctx context.Context) error {
 	var failures []error
 	var left []string
-	for _, g := range a.result.Groups {
+	for _, g := range a.Result().Groups {
 		switch g.Outcome {
 		case Failed:
 			failures = append(failures, groupError(g.Name, g.Err))

@@ -3,6 +3,7 @@ package catalog
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"io"
 	"maps"
@@ -15,7 +16,9 @@ import (
 	"github.com/corebox-os/corebox/pkg/base/lists"
 	"github.com/corebox-os/corebox/pkg/control/keys"
 	"github.com/corebox-os/corebox/pkg/control/rollout"
+	"github.com/corebox-os/corebox/pkg/model/clusterfile"
 	"github.com/corebox-os/corebox/pkg/model/project"
+	"github.com/corebox-os/corebox/pkg/node/provision"
 )
 
 // A DirectoryRequest says how to read a directory of configs.
@@ -76,7 +79,11 @@ type Directory struct {
 	// OfOthers has the groups of other directories, by their origin.
 	OfOthers map[string][]string
 
+	// Cluster is the directory's corebox.yaml. Faults has those of its parts too.
+	Cluster clusterfile.File
+
 	request DirectoryRequest
+	listed  listing
 }
 
 func (all *Directory) refuse(group string, err error) {
@@ -87,18 +94,35 @@ func (all *Directory) declaration(group string) *Declaration {
 	return &Declaration{Commit: all.request.Commit, Origin: all.request.Origin, File: all.Files[group]}
 }
 
-// ReadDirectory drafts a group from each config in a directory, and checks them as the state that they leave together.
-// The options that a config lacks have their defaults, so the result does not depend on earlier revisions. Only holds stay.
-// It fails only if the store does, or for a fault of the whole directory.
-func (c *Catalog) ReadDirectory(ctx context.Context, r DirectoryRequest) (Directory, error) {
-	all := Directory{request: r, Files: map[string]string{}, Formers: map[string][]string{}, OfOthers: map[string][]string{}, Unseen: map[string][]string{}}
-	if err := printProblems(r.Log(""), nearMisses(r.Dir)); err != nil {
+// OpenDirectory finds the configs of a directory, and reads its corebox.yaml. It fails only for a fault of the whole directory.
+func OpenDirectory(r DirectoryRequest) (all Directory, err error) {
+	all = Directory{request: r, Files: map[string]string{}, Formers: map[string][]string{}, OfOthers: map[string][]string{}, Unseen: map[string][]string{}}
+	all.listed, err = listConfigs(r.Dir, r.Checkout)
+	if err := printProblems(r.Log(""), all.listed.nearMisses()); err != nil {
 		return all, err
 	}
-	listed, err := listConfigs(r.Dir)
+	if errors.Is(err, provision.ErrRefused) {
+		whole := all.Refusal(clusterfile.GroupsPart, err)
+		whole.Group = ""
+		return all, whole
+	}
 	if err != nil {
 		return all, &ConfigError{File: ".", Err: err}
 	}
+	all.Cluster = all.listed.cluster
+	for _, part := range slices.Sorted(maps.Keys(all.listed.ofParts)) {
+		if fault := all.listed.ofParts[part]; fault != nil {
+			all.refuse(part, fault)
+		}
+	}
+	return all, nil
+}
+
+// ReadDirectory drafts a group from each config that OpenDirectory has found, and checks them as the state that they leave together.
+// The options that a config lacks have their defaults, so the result does not depend on earlier revisions. Only holds stay.
+// It fails only if the store does, or for a fault of the request.
+func (c *Catalog) ReadDirectory(ctx context.Context, all Directory) (Directory, error) {
+	r, listed := all.request, all.listed
 	if err := c.readApplied(ctx); err != nil {
 		return all, err
 	}
@@ -154,6 +178,7 @@ func (c *Catalog) readEach(ctx context.Context, all *Directory, l listing) (want
 			continue
 		}
 		s := source{Source: plan.Source{Files: []string{l.configs[name]}, Log: all.request.Log(name), Checkout: all.request.Checkout}, isInDirectory: true}
+		s.selector = l.entries[name].Selector
 		if c.isUnseen(ctx, all, name, s) {
 			continue
 		}
@@ -213,6 +238,17 @@ func (c *Catalog) readApplied(ctx context.Context) error {
 	return c.store.getEach(ctx, wanted...)
 }
 
+// GroupsFrom names the groups that were last applied from a directory.
+func (c *Catalog) GroupsFrom(ctx context.Context, origin string) ([]string, error) {
+	if err := c.readApplied(ctx); err != nil {
+		return nil, err
+	}
+	return lists.Filter(slices.Sorted(maps.Keys(c.Groups)), func(name string) bool {
+		applied, isOwned, _ := c.Applied(ctx, name) // it has been read
+		return isOwned && applied.Origin == origin
+	}), nil
+}
+
 func (c *Catalog) readDeclared(ctx context.Context, all *Directory, name string, s source, t Treatment) (Draft, error) {
 	if t != Roll {
 		s.imagesOf = name
@@ -260,6 +296,9 @@ func (c *Catalog) findExtra(ctx context.Context, all *Directory, ignored map[str
 		case ignored[name] != "": // pruning would take a slip for a deletion
 			all.Files[name] = r.fileOf(ignored[name])
 			all.refuse(name, fmt.Errorf("%s has the name of a group, but is no config; rename or remove it", ignored[name]))
+		case r.Prune && all.Faults.Has(clusterfile.GroupsPart):
+			all.Files[name] = clusterfile.Name
+			all.refuse(name, fmt.Errorf("it is not deleted while an entry of %s matches no config", clusterfile.Name))
 		case r.Prune:
 			deletions = append(deletions, c.deletionIn(all, name)...)
 		default:

@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"github.com/corebox-os/corebox/pkg/app/client/plan"
+	"github.com/corebox-os/corebox/pkg/model/clusterfile"
 	"github.com/corebox-os/corebox/pkg/model/project"
 )
 
@@ -18,8 +19,11 @@ type ConfigError struct {
 }
 
 func (e *ConfigError) Error() string {
-	if e.Group == "" {
+	switch {
+	case e.Group == "", e.Line > 0 && clusterfile.IsPart(e.Group): // which begins with the file
 		return e.Err.Error()
+	case clusterfile.IsPart(e.Group):
+		return fmt.Sprintf("%s: %v", e.Group, e.Err)
 	}
 	return fmt.Sprintf("group %s: %v", e.Group, e.Err)
 }
@@ -29,6 +33,9 @@ func (e *ConfigError) Unwrap() error { return e.Err }
 // Refusal returns an error with the file and the line of its cause.
 func (all Directory) Refusal(group string, err error) *ConfigError {
 	e := &ConfigError{Group: group, File: all.Files[group], Err: err}
+	if clusterfile.IsPart(group) {
+		e.File = clusterfile.Name
+	}
 	if refused, isRefused := errors.AsType[refusedError](err); isRefused {
 		e.Line, e.Err = refused.first.Line, nil
 		for _, problem := range refused.problems {

@@ -1,6 +1,7 @@
 package catalog
 
 import (
+	"cmp"
 	"fmt"
 	"os"
 	"path/filepath"
@@ -8,6 +9,7 @@ import (
 	"strings"
 
 	"github.com/corebox-os/corebox/pkg/cluster/registry"
+	"github.com/corebox-os/corebox/pkg/model/clusterfile"
 	"github.com/corebox-os/corebox/pkg/node/config/document"
 )
 
@@ -18,43 +20,66 @@ const butaneFileInDir = "config.bu"
 type listing struct {
 	configs, ignored map[string]string
 	faults           map[string]error // of some configs
+	misses           []string         // the paths that are ignored
+
+	cluster clusterfile.File
+	entries map[string]clusterfile.Group // that have named the configs
+	ofParts map[string]error             // nil for a part without a fault
 }
 
-func listConfigs(dir string) (listing, error) {
-	l := listing{configs: map[string]string{}, ignored: map[string]string{}, faults: map[string]error{}}
+// listConfigs takes the checkout that the directory is in, or "".
+func listConfigs(dir, checkout string) (listing, error) {
+	l := listing{configs: map[string]string{}, ignored: map[string]string{}, faults: map[string]error{}, entries: map[string]clusterfile.Group{}}
 	entries, err := os.ReadDir(dir)
 	if err != nil {
 		return l, err
 	}
+	l.cluster, l.ofParts, err = readClusterFile(dir)
+	if err != nil {
+		return l, err
+	}
+	if len(l.cluster.Groups) > 0 {
+		l.addEntries(dir, checkout, l.cluster.Groups)
+		return l, nil
+	}
 	if file := composeFileIn(dir); file != "" {
-		return l, fmt.Errorf("%s does not name a group; move the project to a subdirectory, or use 'nodectl group set NAME -f %s'", file, dir)
+		return l, fmt.Errorf("%s does not name a group; add a %s with 'groups: [{path: ., name: NAME}]'", file, clusterfile.Name)
 	}
 	for _, entry := range entries {
-		if !strings.HasPrefix(entry.Name(), ".") {
+		if !strings.HasPrefix(entry.Name(), ".") && entry.Name() != clusterfile.Name {
 			l.add(filepath.Join(dir, entry.Name()))
 		}
 	}
-	if len(l.configs) == 0 {
-		return l, fmt.Errorf("%s has no config, such as NAME.bu, NAME.yaml or NAME/compose.yaml", dir)
+	if len(l.configs) == 0 && l.cluster.Nodes == nil && l.cluster.OS == nil {
+		return l, fmt.Errorf("%s has no config, such as NAME.bu, NAME.yaml or NAME/compose.yaml; 'groups' in a %s can name others", dir, clusterfile.Name)
 	}
 	return l, nil
 }
 
-func (l listing) add(path string) {
+func (l *listing) add(path string) {
 	meant, _, _ := strings.Cut(strings.ToLower(filepath.Base(path)), ".")
 	name, config, err := configAt(path)
 	switch {
 	case err != nil:
-		l.configs[meant], l.faults[meant] = path, err
+		l.put(meant, path, err)
 	case config == "":
 		l.ignored[meant] = path
+		l.misses = append(l.misses, path)
 	case registry.CheckName(name) != nil: // the group that it may mean is not deleted
-		l.configs[meant], l.faults[meant] = path, fmt.Errorf("%s: %w", path, registry.CheckName(name))
-	case l.configs[name] != "":
-		l.faults[name] = fmt.Errorf("both %s and %s are group %s", l.configs[name], config, name)
+		l.put(meant, path, fmt.Errorf("%s: %w", path, registry.CheckName(name)))
 	default:
-		l.configs[name] = config
+		l.put(name, config, nil)
 	}
+}
+
+func (l *listing) put(name, config string, fault error) {
+	if invalid := registry.CheckName(name); fault == nil && invalid != nil {
+		fault = fmt.Errorf("%s: %w", config, invalid)
+	}
+	if fault == nil && l.configs[name] != "" {
+		fault = fmt.Errorf("both %s and %s are group %s; 'groups' in %s can give one another name", l.configs[name], config, name, clusterfile.Name)
+	}
+	l.configs[name], l.faults[name] = cmp.Or(l.configs[name], config), cmp.Or(l.faults[name], fault)
 }
 
 // configAt returns the group that a file or directory stands for and what to read it from, or "".
@@ -86,20 +111,14 @@ func isConfigFile(name string) bool {
 }
 
 // nearMisses warns of the files that look like configs, but belong to no group.
-func nearMisses(dir string) []document.Problem {
+func (l *listing) nearMisses() []document.Problem {
 	var report document.Report
 	warn := func(path, advice string) {
 		report.Warnf(document.Position{File: path}, "it is ignored, although it looks like a config; %s", advice)
 	}
-	entries, _ := os.ReadDir(dir) // listConfigs reports the errors
-	for _, entry := range entries {
-		path := filepath.Join(dir, entry.Name())
-		_, config, err := configAt(path)
-		if err != nil || config != "" || strings.HasPrefix(entry.Name(), ".") {
-			continue
-		}
+	for _, path := range l.misses {
 		files, err := os.ReadDir(path)
-		if err != nil && (resembles(entry.Name(), isConfigFile) || resembles(entry.Name(), isQuadlet)) {
+		if err != nil && (resembles(filepath.Base(path), isConfigFile) || resembles(filepath.Base(path), isQuadlet)) {
 			warn(path, "a group's file ends in .bu, .butane, .ign, .yaml, .yml or .container")
 		}
 		for _, file := range files {

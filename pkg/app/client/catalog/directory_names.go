@@ -16,6 +16,7 @@ import (
 // project with its group, and finds a new group that may be an old one under another name.
 
 // nameProjects gives each project the name of the group that it has had. A new one gets the name that Compose would give it.
+// A name in corebox.yaml replaces both.
 func (c *Catalog) nameProjects(ctx context.Context, r DirectoryRequest, l listing) {
 	had := map[string]string{} // the groups, by their files
 	for name := range c.Groups {
@@ -26,7 +27,7 @@ func (c *Catalog) nameProjects(ctx context.Context, r DirectoryRequest, l listin
 	}
 	for _, listed := range slices.Sorted(maps.Keys(l.configs)) {
 		path := l.configs[listed]
-		if l.faults[listed] != nil || c.InEffect(listed).Digest != "" && had[r.fileOf(path)] == "" {
+		if l.faults[listed] != nil || l.entries[listed].Name != "" || c.InEffect(listed).Digest != "" && had[r.fileOf(path)] == "" {
 			continue
 		}
 		name := had[r.fileOf(path)]
@@ -41,7 +42,7 @@ func (c *Catalog) nameProjects(ctx context.Context, r DirectoryRequest, l listin
 			l.faults[listed] = fmt.Errorf("both %s and %s are group %s; give one project another name", l.configs[name], path, name)
 		default:
 			delete(l.configs, listed)
-			l.configs[name] = path
+			l.configs[name], l.entries[name] = path, l.entries[listed]
 		}
 	}
 }

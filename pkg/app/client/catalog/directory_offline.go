@@ -26,10 +26,15 @@ type Verdict struct {
 // CheckDirectory reports what ReadDirectory would refuse in any cluster. It needs neither a cluster nor a registry.
 func CheckDirectory(ctx context.Context, dir string, applets []string) Verdict {
 	v := Verdict{Report: new(document.Report)}
-	addProblems(v.Report, nearMisses(dir))
-	listed, err := listConfigs(dir)
+	listed, err := listConfigs(dir, "")
+	addProblems(v.Report, listed.nearMisses())
+	for _, fault := range listed.ofParts {
+		if fault != nil {
+			addRefusal(v.Report, dir, fault)
+		}
+	}
 	if err != nil {
-		v.Report.Errorf(document.Position{File: dir}, "%v", err)
+		addRefusal(v.Report, dir, err)
 		return v
 	}
 	c := New(records.New(), nil)
@@ -44,7 +49,7 @@ func CheckDirectory(ctx context.Context, dir string, applets []string) Verdict {
 	for _, name := range v.Groups {
 		path, d, err := listed.configs[name], Draft{}, listed.faults[name]
 		if err == nil {
-			d, err = c.readOffline(ctx, name, path, v.Report)
+			d, err = c.readOffline(ctx, name, listed, v.Report)
 		}
 		if err == nil {
 			err = c.checkBeside(d, valid)
@@ -65,9 +70,11 @@ func CheckDirectory(ctx context.Context, dir string, applets []string) Verdict {
 }
 
 // readOffline reports the warnings of Compose's loader.
-func (c *Catalog) readOffline(ctx context.Context, name, path string, report *document.Report) (Draft, error) {
+func (c *Catalog) readOffline(ctx context.Context, name string, l listing, report *document.Report) (Draft, error) {
 	var log strings.Builder
-	d, options, err := c.read(ctx, name, source{Source: plan.Source{Files: []string{path}, Log: &log}, isOffline: true, isBlind: true})
+	path := l.configs[name]
+	s := source{Source: plan.Source{Files: []string{path}, Log: &log}, isOffline: true, isBlind: true, selector: l.entries[name].Selector}
+	d, options, err := c.read(ctx, name, s)
 	if err != nil {
 		return d, err
 	}

@@ -43,7 +43,10 @@ func TestWhichGroupsADirectoryDeletes(t *testing.T) {
 		if test.allowed != "" {
 			c.allowed = strings.Fields(test.allowed)
 		}
-		all, err := c.ReadDirectory(t.Context(), DirectoryRequest{Dir: dir, Log: func(string) io.Writer { return io.Discard }})
+		all, err := OpenDirectory(DirectoryRequest{Dir: dir, Log: func(string) io.Writer { return io.Discard }})
+		if err == nil {
+			all, err = c.ReadDirectory(t.Context(), all)
+		}
 		if got := fmt.Sprint("deletes ", all.Extra, err, all.Faults); !strings.Contains(got, test.want) {
 			t.Errorf("%+v: got %s", test, got)
 		}

@@ -18,6 +18,7 @@ import (
 	"github.com/corebox-os/corebox/pkg/base/cli"
 	"github.com/corebox-os/corebox/pkg/control/keys"
 	"github.com/corebox-os/corebox/pkg/control/rollout"
+	"github.com/corebox-os/corebox/pkg/model/labels"
 	"github.com/corebox-os/corebox/pkg/model/project"
 	"github.com/corebox-os/corebox/pkg/node/config/document"
 	"github.com/corebox-os/corebox/pkg/node/helpercall"
@@ -39,6 +40,8 @@ type source struct {
 	isOffline bool
 	// isInDirectory gives a project the variables in the cluster's secrets. isBlind says that those cannot be read.
 	isInDirectory, isBlind bool
+	// selector is that of its entry in corebox.yaml.
+	selector *labels.Selector
 }
 
 // Read drafts the next revision of a group from any kind of config, with the options of its
@@ -55,6 +58,14 @@ func (c *Catalog) Read(ctx context.Context, name string, s plan.Source) (Draft, 
 }
 
 func (c *Catalog) read(ctx context.Context, name string, s source) (Draft, project.Options, error) {
+	d, options, err := c.readFiles(ctx, name, s)
+	if err != nil || s.selector == nil {
+		return d, options, err
+	}
+	return selecting(s.selector, d, options)
+}
+
+func (c *Catalog) readFiles(ctx context.Context, name string, s source) (Draft, project.Options, error) {
 	if len(s.Files) == 0 {
 		return Draft{}, project.Options{}, errors.New("no config was given")
 	}

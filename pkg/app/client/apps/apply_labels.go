@@ -1,0 +1,5 @@
+package apps
+
+import "context"
+
+func (a *DirectoryChange) planLabels(context.Context) (*part, error) { return nil, nil }

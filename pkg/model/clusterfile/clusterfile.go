@@ -1,0 +1,50 @@
+// Package clusterfile has what corebox.yaml says: the labels of nodes, the version of the OS, and where a directory's groups are.
+// Package catalog reads the file. See docs/cluster/repository.md.
+package clusterfile
+
+import (
+	"strings"
+
+	"github.com/corebox-os/corebox/pkg/model/labels"
+)
+
+// Name is the file's name, at the top of a directory that is applied or followed.
+const Name = "corebox.yaml"
+
+// The parts of the file. Each succeeds or fails on its own, as a group does, and no group can have such a name.
+const (
+	NodesPart  = Name + "/nodes"
+	OSPart     = Name + "/os"
+	GroupsPart = Name + "/groups"
+)
+
+// IsPart tells the name of a part from that of a group.
+func IsPart(name string) bool { return strings.HasPrefix(name, Name+"/") }
+
+// A File is the zero value for a directory that has none.
+type File struct {
+	Nodes  map[string]labels.Labels
+	OS     *OS
+	Groups []Group
+}
+
+// OS says which releases the nodes may get, and how those roll out.
+type OS struct {
+	Version string
+	// Options has the other keys, which are options of `nodectl upgrade`.
+	Options map[string]string
+	Line    int
+}
+
+// A Group says where the configs of one or more groups are.
+type Group struct {
+	// Path is a pattern for path.Match, from the directory of the file. If it ends in a slash, it matches only directories.
+	Path string
+	// Name replaces the name that a config has by its path, for which a * stands. It may be empty.
+	Name     string
+	Selector *labels.Selector
+	Line     int
+}
+
+// IsPattern reports whether the path may match several configs.
+func (g Group) IsPattern() bool { return strings.ContainsAny(g.Path, "*?[") }
