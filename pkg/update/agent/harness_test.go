@@ -45,10 +45,9 @@ func TestMain(m *testing.M) {
 	for _, override := range []string{"TZ", "SSL_CERT_DIR", "SSL_CERT_FILE"} { // of the nodes' own files
 		_ = os.Unsetenv(override)
 	}
-	keytest.SkipScrypt("test passphrase")
 	dir, err := os.MkdirTemp("", "agent")
 	if err == nil {
-		template = &release.Repository{Dir: dir + "/repository", Keys: release.NewKeys(dir+"/keys", "test passphrase")}
+		template = &release.Repository{Dir: dir + "/repository", Keys: quickKeys(dir+"/keys", "test passphrase")}
 		if err = template.Init(release.InitOptions{Root: release.Quorum{Keys: 1}}); err == nil {
 			m.Run()
 		}
@@ -312,4 +311,11 @@ func (n *node) metrics() string {
 	require.NoError(n.t, err)
 	require.NoError(n.t, response.Body.Close())
 	return string(text)
+}
+
+// quickKeys are not encrypted.
+func quickKeys(dir, passphrase string) *release.Keys {
+	keys := release.NewKeys(dir, passphrase)
+	keys.Cipher = keytest.Plain{}
+	return keys
 }

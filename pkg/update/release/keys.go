@@ -2,6 +2,7 @@ package release
 
 import (
 	"bytes"
+	"cmp"
 	"crypto"
 	"crypto/ed25519"
 	"crypto/x509"
@@ -23,8 +24,21 @@ import (
 // keyType is cosign's format: PKCS #8, encrypted with scrypt and NaCl's secretbox.
 const keyType = "ENCRYPTED SIGSTORE PRIVATE KEY"
 
-// Tests replace these, because scrypt is slow by design.
-var encryptKey, decryptKey = encrypted.Encrypt, encrypted.Decrypt
+// A Cipher protects a key with a passphrase.
+type Cipher interface {
+	Encrypt(der, passphrase []byte) ([]byte, error)
+	Decrypt(data, passphrase []byte) ([]byte, error)
+}
+
+type scrypt struct{}
+
+func (scrypt) Encrypt(der, passphrase []byte) ([]byte, error) {
+	return encrypted.Encrypt(der, passphrase)
+}
+
+func (scrypt) Decrypt(data, passphrase []byte) ([]byte, error) {
+	return encrypted.Decrypt(data, passphrase)
+}
 
 const passphraseAttempts = 4
 
@@ -36,6 +50,7 @@ type Keys struct {
 	Dirs       []string
 	Passphrase func(Prompt) ([]byte, error)
 	Stderr     io.Writer // of external signers; may be nil
+	Cipher     Cipher    // nil for that of keyType; only tests give another, because scrypt is slow by design
 
 	unlocked map[string]signature.Signer // by key ID
 }
@@ -130,7 +145,7 @@ func (k *Keys) decrypt(data []byte, prompt Prompt) error {
 			break
 		}
 		last, prompt.Retry = passphrase, true
-		der, err := decryptKey(block.Bytes, passphrase)
+		der, err := cmp.Or[Cipher](k.Cipher, scrypt{}).Decrypt(block.Bytes, passphrase)
 		if err != nil {
 			continue
 		}
@@ -259,7 +274,7 @@ func (k *Keys) generate(role string) (newKey, error) {
 	if err != nil {
 		return newKey{}, err
 	}
-	sealed, err := encryptKey(der, passphrase)
+	sealed, err := cmp.Or[Cipher](k.Cipher, scrypt{}).Encrypt(der, passphrase)
 	if err != nil {
 		return newKey{}, err
 	}

@@ -73,7 +73,7 @@ func TestMirrorRefusals(t *testing.T) {
 	require.NoError(t, second(mirror.Mirror(t.Context(), source.Dir, MirrorOptions{})))
 	damaged := backup(t, source)
 	damage(t, damaged, add(t, damaged, "2", AddOptions{}).Payloads[0])
-	other := &Repository{Dir: t.TempDir(), Keys: NewKeys(t.TempDir(), "secret")}
+	other := &Repository{Dir: t.TempDir(), Keys: quickKeys(t.TempDir(), "secret")}
 	require.NoError(t, other.Init(InitOptions{Root: Quorum{Keys: 1}}))
 	otherRoot, err := FirstRoot(other.Dir)
 	require.NoError(t, err)

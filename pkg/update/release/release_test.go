@@ -37,8 +37,7 @@ func TestMain(m *testing.M) {
 		panic(err)
 	}
 	defer func() { _ = os.RemoveAll(dir) }()
-	keytest.SkipScrypt("secret")
-	template = &Repository{Dir: dir + "/repo", Keys: NewKeys(dir+"/keys", "secret")}
+	template = &Repository{Dir: dir + "/repo", Keys: quickKeys(dir+"/keys", "secret")}
 	if err := template.Init(InitOptions{}); err != nil {
 		panic(err)
 	}
@@ -48,7 +47,7 @@ func TestMain(m *testing.M) {
 func clone(t *testing.T, from *Repository) *Repository {
 	dir := t.TempDir()
 	require.NoError(t, os.CopyFS(dir, os.DirFS(filepath.Dir(from.Dir))))
-	r := &Repository{Dir: dir + "/repo", Keys: NewKeys(dir+"/keys", "secret")}
+	r := &Repository{Dir: dir + "/repo", Keys: quickKeys(dir+"/keys", "secret")}
 	r.Keys.unlocked = maps.Clone(from.Keys.unlocked)
 	return r
 }
@@ -147,7 +146,7 @@ func TestMistakesChangeNothing(t *testing.T) {
 		"without rotating root":   r.RotateWith([]string{"targets"}, Quorum{Keys: 5}, nil),
 		"another repository":      (&Repository{Dir: t.TempDir(), Keys: r.Keys}).Init(InitOptions{}),
 		"is published":            (&Repository{Dir: r.Dir, Keys: NewKeys(link+"/a/b", "x")}).Init(InitOptions{}),
-		"wrong passphrase":        (&Repository{Dir: r.Dir, Keys: NewKeys(r.Keys.Dirs[0], "guess")}).Pause("2"),
+		"wrong passphrase":        (&Repository{Dir: r.Dir, Keys: quickKeys(r.Keys.Dirs[0], "guess")}).Pause("2"),
 	} {
 		fails(t, err, want)
 	}
@@ -370,4 +369,11 @@ func TestReadSecret(t *testing.T) {
 			t.Errorf("%.20q: got %q, %v", text, got, err)
 		}
 	}
+}
+
+// quickKeys are not encrypted.
+func quickKeys(dir, passphrase string) *Keys {
+	keys := NewKeys(dir, passphrase)
+	keys.Cipher = keytest.Plain{}
+	return keys
 }

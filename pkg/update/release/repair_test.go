@@ -67,7 +67,7 @@ func TestRepairOfEachFile(t *testing.T) {
 }
 
 func TestRepairSignsNothingForged(t *testing.T) {
-	r, other := clone(t, template), &Repository{Dir: t.TempDir(), Keys: NewKeys(t.TempDir(), "secret")}
+	r, other := clone(t, template), &Repository{Dir: t.TempDir(), Keys: quickKeys(t.TempDir(), "secret")}
 	require.NoError(t, other.Init(InitOptions{}))
 	add(t, other, "6", AddOptions{Schedule: on("stable")})
 	r.Dir = other.Dir

@@ -29,8 +29,7 @@ func TestMain(m *testing.M) {
 		panic(err)
 	}
 	defer func() { _ = os.RemoveAll(dir) }()
-	keytest.SkipScrypt("secret")
-	template = &release.Repository{Dir: dir + "/repo", Keys: release.NewKeys(dir+"/keys", "secret")}
+	template = &release.Repository{Dir: dir + "/repo", Keys: quickKeys(dir+"/keys", "secret")}
 	if err := template.Init(release.InitOptions{Root: release.Quorum{Keys: 1}}); err != nil {
 		panic(err)
 	}
@@ -139,4 +138,11 @@ func (f *fixture) admin(line string, status int, want string) string {
 func get[T any](f *fixture, path string) (result T) {
 	f.must(json.Unmarshal([]byte(f.admin("GET "+path, 200, "")), &result))
 	return result
+}
+
+// quickKeys are not encrypted.
+func quickKeys(dir, passphrase string) *release.Keys {
+	keys := release.NewKeys(dir, passphrase)
+	keys.Cipher = keytest.Plain{}
+	return keys
 }

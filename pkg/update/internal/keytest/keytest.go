@@ -3,35 +3,23 @@ package keytest
 
 import (
 	"bytes"
+	"errors"
 	"slices"
-	_ "unsafe" // for go:linkname
 )
 
-// Package release does not export these, so that no other program can weaken its keys.
+// Plain is a release.Cipher that stores a key in plain text, after its passphrase.
+type Plain struct{}
 
-//go:linkname encryptKey github.com/corebox-os/corebox/pkg/update/release.encryptKey
-var encryptKey func(der, passphrase []byte) ([]byte, error)
+// Encrypt implements release.Cipher.
+func (Plain) Encrypt(der, passphrase []byte) ([]byte, error) {
+	return slices.Concat(passphrase, []byte{0}, der), nil
+}
 
-//go:linkname decryptKey github.com/corebox-os/corebox/pkg/update/release.decryptKey
-var decryptKey func(data, passphrase []byte) ([]byte, error)
-
-// SkipScrypt makes package release store the keys with one passphrase in plain text. It encrypts
-// all others as usual. Call it in TestMain.
-func SkipScrypt(usual string) {
-	encrypt, decrypt, mark := encryptKey, decryptKey, []byte("not encrypted:")
-	if encrypt == nil || decrypt == nil {
-		panic("package release is not linked, or has renamed its variables")
+// Decrypt implements release.Cipher.
+func (Plain) Decrypt(data, passphrase []byte) ([]byte, error) {
+	stored, der, _ := bytes.Cut(data, []byte{0})
+	if !bytes.Equal(stored, passphrase) {
+		return nil, errors.New("wrong passphrase")
 	}
-	encryptKey = func(der, passphrase []byte) ([]byte, error) {
-		if string(passphrase) == usual {
-			return slices.Concat(mark, der), nil
-		}
-		return encrypt(der, passphrase)
-	}
-	decryptKey = func(data, passphrase []byte) ([]byte, error) {
-		if der, marked := bytes.CutPrefix(data, mark); marked && string(passphrase) == usual {
-			return der, nil
-		}
-		return decrypt(data, passphrase)
-	}
+	return der, nil
 }

@@ -28,8 +28,7 @@ func TestMain(m *testing.M) {
 		panic(err)
 	}
 	defer func() { _ = os.RemoveAll(dir) }()
-	keytest.SkipScrypt("secret")
-	template = &release.Repository{Dir: dir + "/repo", Keys: release.NewKeys(dir+"/keys", "secret")}
+	template = &release.Repository{Dir: dir + "/repo", Keys: quickKeys(dir+"/keys", "secret")}
 	if err := template.Init(release.InitOptions{}); err != nil {
 		panic(err)
 	}
@@ -122,4 +121,11 @@ func trickle(w http.ResponseWriter, r *http.Request) {
 		_, _ = w.Write([]byte(" "))
 		w.(http.Flusher).Flush()
 	}
+}
+
+// quickKeys are not encrypted.
+func quickKeys(dir, passphrase string) *release.Keys {
+	keys := release.NewKeys(dir, passphrase)
+	keys.Cipher = keytest.Plain{}
+	return keys
 }

@@ -175,7 +175,7 @@ func TestRotations(t *testing.T) {
 	require.NoError(t, stolen.Refresh(release.RefreshOptions{Root: true}))
 	rejects(t, "not signed by enough", node, files(stolen))
 
-	other := &release.Repository{Dir: t.TempDir(), Keys: release.NewKeys(t.TempDir(), "secret"), Now: func() time.Time { return time.Now().Add(-time.Hour) }}
+	other := &release.Repository{Dir: t.TempDir(), Keys: quickKeys(t.TempDir(), "secret"), Now: func() time.Time { return time.Now().Add(-time.Hour) }}
 	require.NoError(t, other.Init(release.InitOptions{Root: release.Quorum{Keys: 1}}))
 	rejects(t, "another repository", node, files(other))
 	moved := node
