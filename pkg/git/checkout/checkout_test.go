@@ -9,6 +9,7 @@ import (
 	"net/http"
 	"net/http/httptest"
 	"os"
+	"os/exec"
 	"path/filepath"
 	"strings"
 	"sync/atomic"
@@ -211,6 +212,15 @@ func TestSignatures(t *testing.T) {
 	check("")
 	replaceHead(strings.Replace(git.Git("cat-file", "commit", "HEAD"), "by ann", "edited", 1) + "\n")
 	check("not valid")
+	for purpose, want := range map[string]string{"git": "", "file": "not valid"} {
+		sign := exec.CommandContext(t.Context(), "ssh-keygen", "-Y", "sign", "-n", purpose, "-f", ann)
+		sign.Stdin = strings.NewReader(unsigned)
+		signature, err := sign.Output()
+		require.NoError(t, err)
+		header := "\ngpgsig " + strings.ReplaceAll(strings.TrimSpace(string(signature)), "\n", "\n ") + "\n\n"
+		replaceHead(strings.Replace(unsigned, "\n\n", header, 1))
+		check(want)
+	}
 	for key, want := range map[*openpgp.Entity]string{pgp: "", otherPGP: "not one of --signers"} {
 		var signature strings.Builder
 		require.NoError(t, openpgp.ArmoredDetachSign(&signature, key, strings.NewReader(unsigned), nil))
