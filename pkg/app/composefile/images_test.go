@@ -96,6 +96,8 @@ func TestDriversThatANodeLacksAreRefused(t *testing.T) {
 	}
 	_, _, err := read(t, map[string]string{"compose.yaml": "services: {web: {image: a, runtime: runsc}}"})
 	require.ErrorContains(t, err, "a node has only runc")
+	_, _, err = read(t, map[string]string{"compose.yaml": "services: {web: {image: a, logging: {driver: gelf}}}"})
+	require.ErrorContains(t, err, "it needs the log driver gelf")
 }
 
 func TestAKnownImageNeedsNoRegistry(t *testing.T) {

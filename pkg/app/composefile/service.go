@@ -109,6 +109,10 @@ func (d *draft) checkDrivers() error {
 	if runtime := d.config.Runtime; runtime != "" && runtime != "runc" {
 		return fmt.Errorf("it needs the runtime %s, and a node has only runc; remove 'runtime', or use an image that runs there", runtime)
 	}
+	logDrivers := []string{"json-file", "local", "journald", "syslog", "fluentd", "none"}
+	if l := d.config.Logging; l != nil && l.Driver != "" && !slices.Contains(logDrivers, l.Driver) {
+		return fmt.Errorf("it needs the log driver %s, and a node has only %s", l.Driver, strings.Join(logDrivers, ", "))
+	}
 	for name, network := range d.alone.Networks {
 		switch network.Driver {
 		case "", "bridge", "macvlan", "ipvlan":
