@@ -88,6 +88,8 @@ func TestVariablesNeedNotBeInGit(t *testing.T) {
 
 	_, err := readCheckout(t, project.Checkout{Secrets: checkout.Secrets}, map[string]string{"compose.yaml": compose, ".env": "A=1\nB=1"})
 	require.ErrorContains(t, err, "the variable C is not set; add it to the cluster's secret shop.env")
+	_, err = readCheckout(t, project.Checkout{}, map[string]string{"compose.yaml": "services: {web: {image: '${IMAGE:?}'}}"})
+	require.ErrorContains(t, err, "belongs in the cluster's secret shop.env")
 	_, err = readCheckout(t, project.Checkout{}, map[string]string{"compose.yaml": compose, ".env": "A=1\nB=1\nC=1"})
 	require.ErrorContains(t, err, "nodectl secret set shop.db.env")
 	_, err = readCheckout(t, project.Checkout{}, map[string]string{"compose.yaml": compose, ".env": "A=1\nB=1\nC=1", "db/.env": "URL=${P}"})

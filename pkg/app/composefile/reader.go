@@ -264,7 +264,10 @@ func (r *reader) loadProject(ctx context.Context, variables types.Mapping, subst
 func (r *reader) explain(err error) error {
 	key, isUnknown := strings.CutSuffix(err.Error(), " false schema") // the validator's words
 	broken := slices.IndexFunc(r.sources.files, func(s *source) bool { return s.syntax != nil })
+	_, lacksRequired := errors.AsType[*template.MissingRequiredError](err)
 	switch {
+	case lacksRequired && r.request.Checkout != nil:
+		return fmt.Errorf("%w; a variable that is not in the directory belongs in the cluster's secret %s", err, r.projectSecret())
 	case broken >= 0 && strings.HasPrefix(err.Error(), "failed to parse "):
 		return fmt.Errorf("%w%s", err, pastingHint(string(r.sources.files[broken].text)))
 	case isUnknown:
