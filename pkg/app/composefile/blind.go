@@ -36,7 +36,11 @@ func (r *reader) addStandIns(files []*source, variables types.Mapping) {
 	reference := regexp.MustCompile(`\$\$|\$\{(\w+)(:?[-+])?|\$(\w+)`)
 	for _, file := range files {
 		for _, e := range file.entries {
-			for _, match := range reference.FindAllStringSubmatch(e.value.Value, -1) {
+			text := e.value.Value
+			if e.key == "environment" && len(e.parent) == 2 && (e.parent[0] == "secrets" || e.parent[0] == "configs") {
+				text = "$" + text // it is the name of a variable
+			}
+			for _, match := range reference.FindAllStringSubmatch(text, -1) {
 				name, hasDefault := match[1]+match[3], match[2] != ""
 				if _, isSet := variables[name]; isSet || hasDefault || name == "" || isPublic(name) {
 					continue

@@ -41,6 +41,10 @@ func TestACheckListsWhatOnlyTheClusterKnows(t *testing.T) {
 		assert.Contains(t, strings.Join(loaded.Unknown, "; "), want, service)
 		assert.NotRegexp(t, "variable [BC] ", loaded.Unknown, service)
 	}
+	ofSecret := map[string]string{"compose.yaml": "services: {web: {image: web, secrets: [key]}}\nsecrets: {key: {environment: KEY}}"}
+	loaded := loadOffline(t, requestFor(t, project.Checkout{IsBlind: true}, ofSecret))
+	require.NoError(t, loaded.Err())
+	require.Contains(t, strings.Join(loaded.Unknown, "; "), "the variable KEY is not set")
 	typo := map[string]string{"compose.yaml": "services:\n  web:\n    image: web:${TAG}\n    portz: []\n"}
 	require.Equal(t, 4, loadOffline(t, requestFor(t, project.Checkout{IsBlind: true}, typo)).Line)
 }
