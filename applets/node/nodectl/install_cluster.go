@@ -215,7 +215,7 @@ func (v installVerb) enter(node takeover.Login, isNew bool) error {
 		return err
 	}
 	return asOperator(v.ctx, func(call context.Context, a authority.Authority) error {
-		t, err := a.NewLabeledToken(call, time.Hour, 1, false, nil)
+		t, err := a.NewToken(call, time.Hour, authority.Ticket{Uses: 1, Name: v.ctx.String("name")})
 		if err != nil {
 			return err
 		}

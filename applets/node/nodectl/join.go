@@ -43,6 +43,7 @@ func (c clusterVerbs) joinCommands() []*ucli.Command {
 				&ucli.IntFlag{Name: "uses", Value: 1, DefaultText: "1; one for each peer with --new", Usage: "`NUMBER` of nodes that may join"},
 				&ucli.BoolFlag{Name: "watcher", Usage: "its nodes never get a replica, and so never the CA's key"},
 				&ucli.StringSliceFlag{Name: "label", Usage: "grant its nodes the label `KEY=VALUE`, and so the secrets for that label; may be repeated"},
+				&ucli.StringFlag{Name: "name", Usage: "admit one node under this `NAME`, and so grant it the labels that corebox.yaml has for that name"},
 				&ucli.BoolFlag{Name: "new", Usage: "make a token for a cluster that does not exist yet; the first of --peers starts it"},
 				&ucli.StringSliceFlag{Name: "peers", Usage: "`ADDRESSES` of the first nodes, for --new"},
 				&ucli.BoolFlag{Name: "list", Usage: "list the tokens"},
@@ -71,10 +72,14 @@ func (c clusterVerbs) joinCommands() []*ucli.Command {
 func (c clusterVerbs) ticket(ctx *ucli.Context) error {
 	ttl, uses := ctx.Duration("ttl"), ctx.Int("uses")
 	granted, err := labels.ParseNew(strings.Join(ctx.StringSlice("label"), ","))
+	if err == nil && ctx.IsSet("name") {
+		err = registry.CheckName(ctx.String("name"))
+	}
 	if err != nil {
 		return cli.Usagef("%w", err)
 	}
 	err = cmp.Or(ctl.Exclusive(ctx, "new", "watcher", "list", "revoke"), ctl.Exclusive(ctx, "label", "new", "list", "revoke"),
+		ctl.Exclusive(ctx, "name", "uses", "new", "list", "revoke"),
 		ctl.Exclusive(ctx, "list", "ttl", "uses", "watcher", "revoke"), ctl.Exclusive(ctx, "revoke", "ttl", "uses", "watcher", "output"))
 	switch {
 	case err != nil:
@@ -111,7 +116,7 @@ func (c clusterVerbs) ticket(ctx *ucli.Context) error {
 			}
 			return ctl.PrintRows(c.Out, ctx, tickets, rows)
 		}
-		t, err := a.NewLabeledToken(call, ttl, uses, ctx.Bool("watcher"), granted)
+		t, err := a.NewToken(call, ttl, authority.Ticket{Uses: uses, WatchOnly: ctx.Bool("watcher"), Labels: granted, Name: ctx.String("name")})
 		if err != nil {
 			return err
 		}

@@ -1,7 +1,9 @@
 package nodectl
 
 import (
+	"cmp"
 	"context"
+	"fmt"
 	"slices"
 	"strings"
 
@@ -13,18 +15,26 @@ import (
 	"github.com/corebox-os/corebox/pkg/base/cli"
 	"github.com/corebox-os/corebox/pkg/cluster/authority"
 	"github.com/corebox-os/corebox/pkg/cluster/events"
+	"github.com/corebox-os/corebox/pkg/cluster/keyspace"
 	"github.com/corebox-os/corebox/pkg/cluster/registry"
+	"github.com/corebox-os/corebox/pkg/control/keys"
 	"github.com/corebox-os/corebox/pkg/control/rollout"
+	"github.com/corebox-os/corebox/pkg/model/gitsource"
 	"github.com/corebox-os/corebox/pkg/model/labels"
 )
 
-// A labelOrder is what the arguments of `nodectl label` ask for.
+// A labelOrder is what the arguments of `nodectl label` or `nodectl admit` ask for.
 type labelOrder struct {
 	nodes    []string
 	selector rollout.Selector
 	edits    []string // as they were typed
 	set      registry.Labels
 	unset    []string
+	admits   bool
+
+	// These are read from the cluster.
+	declared map[string]registry.Declaration
+	followed gitsource.State
 }
 
 // parseLabelOrder takes the operands before the first edit for nodes. No node's name has "=", or ends in "-".
@@ -56,13 +66,48 @@ func parseLabelOrder(operands []string, selector string) (o labelOrder, err erro
 	return o, nil
 }
 
-func (o labelOrder) relabel(n *registry.Node) error { return n.Grant(o.set, o.unset) }
+func (o labelOrder) relabel(n *registry.Node) error {
+	if o.admits {
+		n.Admitted = true
+		return n.Declare(o.declared[n.Name].Labels, true)
+	}
+	if o.contradicts(*n) {
+		n.EditedDuring = o.followed.Attempt.Head
+	}
+	return n.Grant(o.set, o.unset)
+}
+
+// contradicts reports whether the order changes a label that corebox.yaml has set.
+func (o labelOrder) contradicts(n registry.Node) bool {
+	for key, declared := range n.Declared {
+		if value, isSet := o.set[key]; isSet && value != declared || slices.Contains(o.unset, key) {
+			return true
+		}
+	}
+	return false
+}
+
+func replacementWarning(node string, d registry.Declaration) string {
+	next := "'nodectl apply'"
+	if d.IsFollowed {
+		next = "commit"
+	}
+	return fmt.Sprintf("%s has the labels %s from corebox.yaml, so the next %s will replace this change; to keep it, make it in %s", node, d.Labels, next, d.Origin)
+}
+
+func (c clusterVerbs) admit(ctx *ucli.Context) error {
+	return c.changeLabels(ctx, &labelOrder{nodes: ctx.Args().Slice(), admits: true})
+}
 
 func (c clusterVerbs) label(ctx *ucli.Context) error {
 	order, err := parseLabelOrder(ctx.Args().Slice(), ctx.String("selector"))
 	if err != nil {
 		return err
 	}
+	return c.changeLabels(ctx, &order)
+}
+
+func (c clusterVerbs) changeLabels(ctx *ucli.Context, order *labelOrder) error {
 	names, err := c.proposeLabels(ctx, order)
 	if err != nil || ctx.Bool("dry-run") {
 		return err
@@ -75,7 +120,7 @@ func (c clusterVerbs) label(ctx *ucli.Context) error {
 
 // proposeLabels returns the chosen nodes. It fails unless the groups may lose those that the change takes from them.
 // The time limit is not for the question.
-func (c clusterVerbs) proposeLabels(ctx *ucli.Context, order labelOrder) (names []string, err error) {
+func (c clusterVerbs) proposeLabels(ctx *ucli.Context, order *labelOrder) (names []string, err error) {
 	err = withOperatorClient(newGroupVerbs(c.Call, nil).Command, ctx, func(client *apps.Client) error {
 		call, cancel := context.WithTimeout(ctx.Context, ctx.Duration("timeout"))
 		defer cancel()
@@ -87,11 +132,22 @@ func (c clusterVerbs) proposeLabels(ctx *ucli.Context, order labelOrder) (names 
 		if err != nil {
 			return err
 		}
-		for i := range nodes {
+		stored := keyspace.NewCopy(registry.Declarations.Into(&order.declared), keys.FollowState.Into(&order.followed))
+		if err := stored.Load(call, client.Store); err != nil {
+			return fmt.Errorf("cannot read the labels of corebox.yaml: %w", err)
+		}
+		for i, n := range nodes {
+			declared := order.declared[n.Name]
+			if order.contradicts(n) {
+				client.Warn(replacementWarning(n.Name, declared))
+			}
+			if order.admits {
+				client.Say(fmt.Sprintf("%s at %s: corebox.yaml grants it %s", n.Name, n.Address, cmp.Or(declared.Labels.String(), "no labels")))
+			}
 			if err := order.relabel(&nodes[i]); err != nil {
 				return err
 			}
-			names = append(names, nodes[i].Name)
+			names = append(names, n.Name)
 		}
 		if len(order.selector) > 0 {
 			c.note("the selector matches %s", ctl.SomeNames(names))

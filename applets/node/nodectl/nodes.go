@@ -43,6 +43,10 @@ func (c clusterVerbs) nodeCommands() []*ucli.Command {
 				ctl.CredentialsFlag(), ctl.TimeoutFlag(20*time.Second)),
 			Action: ctl.Counted(1, math.MaxInt, c.label),
 		}, {
+			Name: "admit", Usage: "Confirm the names of nodes, and so grant them the labels that corebox.yaml has for those names", ArgsUsage: "NODE...",
+			Description: "sudo nodectl admit db1 db2",
+			Flags:       append(appverb.ChangeFlags(), ctl.CredentialsFlag(), ctl.TimeoutFlag(20*time.Second)), Action: ctl.Counted(1, math.MaxInt, c.admit),
+		}, {
 			Name: "remove", Usage: "Remove a node from the cluster, revoke its certificates, and replace the CA if the node has its key", ArgsUsage: "NODE", Description: "sudo nodectl remove web1",
 			Flags: append(appverb.ChangeFlags(), ctl.CredentialsFlag(), ctl.TimeoutFlag(time.Minute)), Action: ctl.Counted(1, 1, c.remove),
 		},

@@ -104,7 +104,11 @@ func (e *enrollment) admitNew() error {
 	if taken(name) {
 		return refuse(Denied, "the name %s is taken: choose another, or run 'sudo nodectl remove %[1]s' in the cluster", name)
 	}
+	if e.ticket.Name != "" && e.ticket.Name != name {
+		return refuse(Denied, "the token is for the node %s, and not for %s: join with --name %[1]s", e.ticket.Name, name)
+	}
 	e.node = e.newNode(name, e.ticket.WatchOnly)
+	e.node.Admitted = e.ticket.Name != ""
 	if err := e.node.Grant(e.ticket.Labels, nil); err != nil {
 		return refuse(Denied, "%v", err)
 	}

@@ -53,7 +53,7 @@ func (f *fixture) race(m *member, t *token.Token, rival func()) (commits int, er
 
 // sharedToken is for watchers.
 func (f *fixture) sharedToken(uses int) *token.Token {
-	t := get(f.NewLabeledToken(f.ctx, time.Hour, uses, forWatchers, nil))
+	t := get(f.NewToken(f.ctx, time.Hour, Ticket{Uses: uses, WatchOnly: forWatchers}))
 	return &t
 }
 

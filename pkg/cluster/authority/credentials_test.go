@@ -25,11 +25,26 @@ func TestWhatIsIssued(t *testing.T) {
 			f.fails(errOf(f.IssueDeployer(f.ctx, "ci", []string{"a"}, 0)), "credentials last")
 		},
 		"a token grants its labels, and not the node's own": func(f *fixture) {
-			t, m := get(f.NewLabeledToken(f.ctx, time.Hour, 1, forWatchers, registry.Labels{"zone": "a"})), f.newMember()
+			t, m := get(f.NewToken(f.ctx, time.Hour, Ticket{Uses: 1, WatchOnly: forWatchers, Labels: registry.Labels{"zone": "a"}})), f.newMember()
 			m.request.Labels = registry.Labels{"zone": "b", "role": "db"}
 			f.must(f.ask(m, &t))
 			n := m.grant.Node
 			f.check(n.Labels.String() == "role=db,zone=a" && n.Granted.String() == "zone=a" && t.Names(f.state().ca.Cert), "%+v", n)
+		},
+		"only a token with a name admits its node, and under no other name": func(f *fixture) {
+			plain, named := f.newMember(), f.newMember()
+			f.must(f.ask(plain, f.token(forWatchers)))
+			t := get(f.NewToken(f.ctx, time.Hour, Ticket{Uses: 1, WatchOnly: forWatchers, Name: "db1"}))
+			f.fails(f.ask(named, &t), "join with --name db1")
+			named.request.Name = "db1"
+			f.must(f.ask(named, &t))
+			f.check(named.grant.Node.Admitted && !plain.grant.Node.Admitted, "%+v %+v", named.grant.Node, plain.grant.Node)
+
+			f.must(f.Remove(f.ctx, "db1"))
+			successor := f.newMember()
+			successor.request.Name = "db1"
+			f.must(f.ask(successor, f.token(forWatchers)))
+			f.check(!successor.grant.Node.Admitted, "the admission has outlasted its node")
 		},
 		"only records that are long expired are deleted": func(f *fixture) {
 			for i, want := range []int64{1, 2, 2} {

@@ -136,7 +136,7 @@ const (
 )
 
 func (f *fixture) token(watchOnly bool) *token.Token {
-	t := get(f.NewLabeledToken(f.ctx, time.Hour, 1, watchOnly, nil))
+	t := get(f.NewToken(f.ctx, time.Hour, Ticket{Uses: 1, WatchOnly: watchOnly}))
 	return &t
 }
 

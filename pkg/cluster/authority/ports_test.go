@@ -60,7 +60,7 @@ func TestNewCallersWaitForThePorts(t *testing.T) {
 	}
 	for name, add := range map[string]func(context.Context, *fixture) error{
 		"token": func(ctx context.Context, f *fixture) error {
-			return errOf(f.NewLabeledToken(ctx, time.Hour, 1, false, nil))
+			return errOf(f.NewToken(ctx, time.Hour, Ticket{Uses: 1}))
 		},
 		"credentials": func(ctx context.Context, f *fixture) error {
 			return errOf(f.Issue(ctx, "bob", layout.Reader, time.Hour))

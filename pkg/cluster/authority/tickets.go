@@ -25,6 +25,8 @@ type Ticket struct {
 	WatchOnly bool      `json:"watchOnly,omitempty"` // its nodes never get a replica
 
 	Labels registry.Labels `json:"labels,omitempty"` // granted to its nodes
+	// Name, if set, is the only name under which a node may join. That node is then admitted.
+	Name string `json:"name,omitempty"`
 
 	// As it was read; see spendable.
 	spentAt int64  // the version of its key after the last use
@@ -42,13 +44,12 @@ const keepExpired = 7 * 24 * time.Hour
 // maxPruned bounds the deletions that one transaction takes along.
 const maxPruned = 64
 
-// NewLabeledToken returns a token for so many nodes.
-// The nodes are granted the labels when they join.
-// It returns when the firewall of a lone node admits them.
-func (a Authority) NewLabeledToken(ctx context.Context, ttl time.Duration, uses int, watchOnly bool, labels registry.Labels) (t token.Token, err error) {
+// NewToken returns a token with the Uses, WatchOnly, Labels and Name of terms.
+// It returns when the firewall of a lone node admits its nodes.
+func (a Authority) NewToken(ctx context.Context, ttl time.Duration, terms Ticket) (t token.Token, err error) {
 	s, err := a.update(ctx, func(s *snapshot, c *change) error {
 		peers := lists.Map(lists.InKeyOrder(s.settings.Replicas), netip.Addr.String)
-		t, err = token.Founding(peers, uses, a.Now().Add(ttl))
+		t, err = token.Founding(peers, terms.Uses, a.Now().Add(ttl))
 		if err != nil {
 			return err
 		}
@@ -60,8 +61,7 @@ func (a Authority) NewLabeledToken(ctx context.Context, ttl time.Duration, uses 
 			}
 		}
 		ticket := TicketOf(t)
-		ticket.WatchOnly = watchOnly
-		ticket.Labels = labels
+		ticket.WatchOnly, ticket.Labels, ticket.Name = terms.WatchOnly, terms.Labels, terms.Name
 		c.add(tokenKeys.At(ticket.ID).Put(ticket))
 		return err
 	})

@@ -40,7 +40,7 @@ func TestTheJoinPortAdmitsOnlyAValidTokenOrAMembersKey(t *testing.T) {
 	t.Cleanup(func() { require.Error(t, <-served) })
 
 	address := listener.Addr().String()
-	once, err := a.NewLabeledToken(ctx, time.Hour, 1, true, nil)
+	once, err := a.NewToken(ctx, time.Hour, authority.Ticket{Uses: 1, WatchOnly: true})
 	require.NoError(t, err)
 	member, err := pki.NewKey()
 	require.NoError(t, err)

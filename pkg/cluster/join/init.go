@@ -90,7 +90,7 @@ func (h Host) found(ctx context.Context, o Options, settings registry.Settings, 
 		return err
 	}
 	g := authority.Grant{Settings: settings, Trust: registry.Trust{Serial: 1, CAs: pki.Encode(ca.Cert)}, Node: registry.Node{
-		Name: cmp.Or(o.Name, h.defaultName()), Address: own.address, Labels: o.Labels, Granted: o.Labels, Replica: true,
+		Name: cmp.Or(o.Name, h.defaultName()), Address: own.address, Labels: o.Labels, Granted: o.Labels, Admitted: true, Replica: true,
 		Joined: time.Now().UTC().Truncate(time.Second), MachineID: h.machineID(),
 	}}
 	// The tunnel closes only the addresses in the record, and a second node may join at once.

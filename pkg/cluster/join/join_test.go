@@ -49,7 +49,9 @@ func startCluster(n *node, ticket *authority.Ticket) cluster {
 	return c
 }
 
-func (c cluster) token() token.Token { return get(c.NewLabeledToken(c.ctx, time.Hour, 1, true, nil)) }
+func (c cluster) token() token.Token {
+	return get(c.NewToken(c.ctx, time.Hour, authority.Ticket{Uses: 1, WatchOnly: true}))
+}
 
 func (c cluster) trust() registry.Trust { return get(registry.ReadKeys(c.ctx, c.Store)).Trust }
 
@@ -176,7 +178,7 @@ func TestARenewalReplacesTheKeyOnRequest(t *testing.T) {
 func TestAWatcherTakesASeatOnlyWithoutOldData(t *testing.T) {
 	n := newNode(t)
 	c := startCluster(n, nil)
-	n.must(n.Join(n.ctx, get(c.NewLabeledToken(n.ctx, time.Hour, 1, false, nil)), Options{}))
+	n.must(n.Join(n.ctx, get(c.NewToken(n.ctx, time.Hour, authority.Ticket{Uses: 1})), Options{}))
 	get(c.Configure(n.ctx, func(s *registry.Settings) { s.MaxReplicas++ }))
 	n.put(local.StoreEnvFile, "")
 	for _, replica := range []bool{asWatcher, asReplica} {

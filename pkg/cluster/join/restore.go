@@ -208,11 +208,11 @@ func (h Host) inheritAsNew(s local.State, old oldCluster, o Options) (_ local.St
 	}
 	now := time.Now()
 	heir := registry.Node{
-		Name: name, Address: own.address, Labels: o.Labels, Granted: o.Labels, Joined: now.UTC().Truncate(time.Second),
+		Name: name, Address: own.address, Labels: o.Labels, Granted: o.Labels, Admitted: true, Joined: now.UTC().Truncate(time.Second),
 		MachineID: h.machineID(), KeySerial: max(old.known.Trust.Serial, now.UnixMilli()),
 	}
 	if len(o.Labels) == 0 {
-		heir.Labels, heir.Granted = predecessor.Labels, predecessor.Granted
+		heir.Labels, heir.Granted, heir.Declared = predecessor.Labels, predecessor.Granted, predecessor.Declared
 	}
 	heir.ID, err = pki.KeyID(&key.PublicKey)
 	if err != nil {

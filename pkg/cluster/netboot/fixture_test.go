@@ -26,7 +26,6 @@ import (
 	"github.com/corebox-os/corebox/pkg/cluster/authority"
 	"github.com/corebox-os/corebox/pkg/cluster/join"
 	"github.com/corebox-os/corebox/pkg/cluster/local"
-	"github.com/corebox-os/corebox/pkg/cluster/registry"
 	"github.com/corebox-os/corebox/pkg/model/token"
 	"github.com/corebox-os/corebox/pkg/node/config"
 	"github.com/corebox-os/corebox/pkg/node/config/document"
@@ -278,11 +277,12 @@ func (c *fakeTokens) connect(ctx context.Context, use func(context.Context, Toke
 	return use(ctx, c)
 }
 
-func (c *fakeTokens) NewLabeledToken(_ context.Context, ttl time.Duration, uses int, watchOnly bool, labels registry.Labels) (token.Token, error) {
+func (c *fakeTokens) NewToken(_ context.Context, ttl time.Duration, terms authority.Ticket) (token.Token, error) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	t, err := token.Founding([]string{"192.0.2.1"}, uses, c.now().Add(ttl))
-	c.tickets = append(c.tickets, authority.Ticket{ID: t.ID(), Expires: t.Expires, Uses: uses, WatchOnly: watchOnly, Labels: labels})
+	t, err := token.Founding([]string{"192.0.2.1"}, terms.Uses, c.now().Add(ttl))
+	terms.ID, terms.Expires = t.ID(), t.Expires
+	c.tickets = append(c.tickets, terms)
 	return t, err
 }
 

@@ -48,7 +48,7 @@ func TestInstallation(t *testing.T) {
 	if len(tickets) != 1 {
 		t.Fatalf("got %d tokens", len(tickets))
 	}
-	if got := tickets[0]; !got.WatchOnly || got.Uses != 1 || got.Labels.String() != "role=web" || got.Expires.Sub(f.now()) != time.Hour {
+	if got := tickets[0]; !got.WatchOnly || got.Uses != 1 || got.Name != "web1" || got.Labels.String() != "role=web" || got.Expires.Sub(f.now()) != time.Hour {
 		t.Errorf("the token is %+v", got)
 	}
 	f.wantState(mac1, Installing, "")

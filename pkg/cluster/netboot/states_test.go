@@ -135,7 +135,7 @@ func TestWhichTokensAreRevoked(t *testing.T) {
 	} {
 		now, revoked := time.Unix(1e9, 0), false
 		tokens := &fakeTokens{now: func() time.Time { return now }, beforeRevoking: func(*authority.Ticket) { revoked = true }}
-		given, err := tokens.NewLabeledToken(t.Context(), tokenTTL, 1, true, nil)
+		given, err := tokens.NewToken(t.Context(), tokenTTL, authority.Ticket{Uses: 1, WatchOnly: true})
 		require.NoError(t, err)
 		if c.used {
 			tokens.spend(given.ID())

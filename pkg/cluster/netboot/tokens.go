@@ -8,7 +8,6 @@ import (
 	"time"
 
 	"github.com/corebox-os/corebox/pkg/cluster/authority"
-	"github.com/corebox-os/corebox/pkg/cluster/registry"
 	"github.com/corebox-os/corebox/pkg/model/token"
 )
 
@@ -17,7 +16,7 @@ const tokenTTL = time.Hour
 
 // Tokens is the part of authority.Authority that a server uses.
 type Tokens interface {
-	NewLabeledToken(ctx context.Context, ttl time.Duration, uses int, watchOnly bool, labels registry.Labels) (token.Token, error)
+	NewToken(ctx context.Context, ttl time.Duration, terms authority.Ticket) (token.Token, error)
 	Tickets(ctx context.Context) ([]authority.Ticket, error)
 	RevokeToken(ctx context.Context, id string) error
 }
@@ -91,7 +90,7 @@ func (s *Server) renew(ctx context.Context, tokens Tokens, host record) (string,
 			return "", errors.Join(errNoFile, s.retire(host, true))
 		}
 	}
-	t, err := tokens.NewLabeledToken(ctx, tokenTTL, 1, !host.Replica, host.Labels)
+	t, err := tokens.NewToken(ctx, tokenTTL, authority.Ticket{Uses: 1, WatchOnly: !host.Replica, Labels: host.Labels, Name: host.Name})
 	if err != nil {
 		return "", err
 	}

@@ -36,6 +36,12 @@ type Node struct {
 	// Granted are those of Labels that an operator chose, and not the node when it joined.
 	// Only they earn it a secret.
 	Granted Labels `json:"granted,omitempty"`
+	// Admitted says that an operator has given it its name, or has confirmed that name. Only then are its Declared labels granted.
+	Admitted bool `json:"admitted,omitempty"`
+	// Declared are the labels that corebox.yaml has set, even if an operator has changed them since.
+	Declared Labels `json:"declared,omitempty"`
+	// EditedDuring is the commit that the cluster was following when an operator last changed one of those. It does not undo that.
+	EditedDuring string `json:"editedDuring,omitempty"`
 
 	// KeySerial is the Trust.Serial at which the cluster accepted its key.
 	KeySerial int64 `json:"keySerial,omitempty"`

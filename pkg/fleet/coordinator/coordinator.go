@@ -32,7 +32,8 @@ func Election(log *logrus.Entry, beside ...runner.Controller) runner.Election {
 		c := newCoordinator(log)
 		return c.Copy, c.decide
 	}
-	return runner.Election{Leader: keys.Coordinator, Controllers: append(beside, runner.Controller{Name: "rollouts", Begin: begin})}
+	own := []runner.Controller{{Name: "labels", Begin: beginLabels}, {Name: "rollouts", Begin: begin}}
+	return runner.Election{Leader: keys.Coordinator, Controllers: slices.Concat(beside, own)}
 }
 
 type coordinator struct {

@@ -41,6 +41,9 @@ const (
 	EventInbox   = Root + "event-inbox/"      // + ID/NODE/, until a replica has moved the event to Events
 )
 
+// DeclaredLabels has, with the name of a node, the labels that corebox.yaml gives it.
+const DeclaredLabels = Root + "declared-labels/"
+
 // What operators and nodes entrust to the cluster.
 const (
 	SecretValues = Secrets + "values/"      // + NAME

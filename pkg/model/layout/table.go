@@ -50,6 +50,7 @@ func Table() []Row {
 	return []Row{
 		// These have an event. A transaction is about the FIRST of these rows that it writes.
 		{Nodes, "registry.Node", Everybody, Operators, Event{"node", "update", "remove"}, Consulted},
+		{DeclaredLabels, "registry.Declaration", Everybody, Operators, Event{"node", "label", "label"}, Copied},
 		{Specs, "rollout.Group", NodesAndDeployers, Operators, Event{"group", "set", "delete"}, Attached},
 		{Pauses, "rollout.Pause", Everybody, Operators, Event{"group", "pause", "resume"}, Converted},
 		{Drains, "registry.DrainOrder", Everybody, OwnNode, Event{"node", "drain", "undrain"}, NotSaved},

@@ -28,7 +28,7 @@ func TestJoinIsRefusedWithTheReason(t *testing.T) {
 		return parsed.String()
 	}
 	past := authority.Authority{Store: a.Store(), Now: func() time.Time { return time.Now().Add(-2 * time.Hour) }}
-	expired, err := past.NewLabeledToken(deadline(t), time.Hour, 1, false, nil)
+	expired, err := past.NewToken(deadline(t), time.Hour, authority.Ticket{Uses: 1})
 	require.NoError(t, err)
 	good := fresh(func(*token.Token) {})
 	for _, test := range [][2]string{

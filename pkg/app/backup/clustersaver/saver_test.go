@@ -157,6 +157,7 @@ func TestNothingThatAdmitsAnybodyIsSaved(t *testing.T) {
 	f.put(layout.SecretValues+"key", `{"name":"key"}`)
 	f.put(layout.NotificationSettings, `{"webhook":"https://example.com"}`)
 	f.put(layout.RevokedKeys+"ab", `{"revoked":true}`)
+	f.put(layout.DeclaredLabels+"db1", `{"labels":{"role":"db"}}`)
 
 	require.Equal(t, transfer.ByOperator, f.after(0))
 	for _, text := range []string{forbidden, base64.StdEncoding.EncodeToString([]byte(forbidden)), "PRIVATE KEY", "192.0.2.1"} {
@@ -166,6 +167,7 @@ func TestNothingThatAdmitsAnybodyIsSaved(t *testing.T) {
 	require.Equal(t, []savedcluster.Entry{{Key: []byte("/own/history"), Value: []byte("now")}, {Key: []byte("zero\xff"), Value: []byte{0}}}, c.Entries)
 	require.Equal(t, map[string]json.RawMessage{"key": json.RawMessage(`{"name":"key"}`)}, c.Secrets)
 	require.Equal(t, map[string]json.RawMessage{"ab": json.RawMessage(`{"revoked":true}`)}, c.RevokedKeys)
+	require.Equal(t, map[string]json.RawMessage{"db1": json.RawMessage(`{"labels":{"role":"db"}}`)}, c.DeclaredLabels)
 	require.Equal(t, map[string][]string{"shop": {digest}}, c.Blobs())
 	require.Equal(t, map[string][]byte{savedcluster.Salt: []byte("s"), "source": []byte("c"), "web": []byte("w")}, c.Groups["shop"].Definitions)
 	require.Equal(t, map[string][]byte{"id": []byte("hash")}, c.Groups["shop"].Passwords)

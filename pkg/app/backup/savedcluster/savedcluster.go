@@ -74,6 +74,8 @@ type Cluster struct {
 	RevokedKeys map[string]json.RawMessage `json:"revokedKeys,omitempty"`
 	// VolumeKeys has each escrow.VolumeKey by the rest of its key.
 	VolumeKeys map[string]json.RawMessage `json:"volumeKeys,omitempty"`
+	// DeclaredLabels has each registry.Declaration by the name of its node.
+	DeclaredLabels map[string]json.RawMessage `json:"declaredLabels,omitempty"`
 	// Backups has no credentials and no password. See project.ClusterBackup.Public.
 	Backups project.ClusterBackup `json:"backups"`
 
@@ -97,6 +99,8 @@ func (c *Cluster) CopyOf(row layout.Row) (values *map[string]json.RawMessage, wh
 	switch row.Key {
 	case layout.RevokedKeys:
 		return &c.RevokedKeys, "the revoked SSH keys"
+	case layout.DeclaredLabels:
+		return &c.DeclaredLabels, "the labels of corebox.yaml"
 	case layout.VolumeKeys:
 		return &c.VolumeKeys, "the keys of encrypted volumes"
 	}

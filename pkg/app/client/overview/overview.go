@@ -90,6 +90,8 @@ type Cluster struct {
 
 	expiring      []finding.Finding            // credentials
 	imageWarnings map[string]map[string]string // by group and topic
+	// declared has the labels of corebox.yaml, by node.
+	declared map[string]registry.Declaration
 	// proxyReports are by node and domain.
 	proxyReports map[string]map[string]project.Certificate
 	notBack      []string // the groups that a recent recovery has not finished

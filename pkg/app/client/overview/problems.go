@@ -7,6 +7,7 @@ import (
 
 	"github.com/corebox-os/corebox/pkg/app/store/judge"
 	"github.com/corebox-os/corebox/pkg/cluster/authority"
+	"github.com/corebox-os/corebox/pkg/cluster/registry"
 	"github.com/corebox-os/corebox/pkg/control/rollout"
 	"github.com/corebox-os/corebox/pkg/model/advice"
 	"github.com/corebox-os/corebox/pkg/model/finding"
@@ -50,6 +51,7 @@ func (c Cluster) Findings(groups []rollout.Status) (all []finding.Finding) {
 			down.Node = n.Name
 			all = append(all, down)
 		}
+		all = append(all, admissionFindings(n.Node, c.declared[n.Name].Labels)...)
 		all = append(all, judge.Release(n.Entry)...)
 		all = append(all, judge.Node(n.Name, n.Status)...)
 	}
@@ -57,6 +59,15 @@ func (c Cluster) Findings(groups []rollout.Status) (all []finding.Finding) {
 	all = judge.WithUpgrades(all, groups, time.Now())
 	all = append(all, judge.Following(c.followed, groups)...)
 	return slices.Concat(all, judge.Groups(groups, c.imageWarnings), judge.Sites(groups, c.proxyReports), judge.NotBack(groups, c.notBack), c.Upgrades.Findings(), c.expiring, c.alertFindings())
+}
+
+func admissionFindings(n registry.Node, declared registry.Labels) []finding.Finding {
+	if !n.AwaitsAdmission(declared) {
+		return nil
+	}
+	f := finding.New("admission", "it is not granted the labels "+declared.String()+" of corebox.yaml, and so lacks their secrets and firewall rules")
+	f.Node, f.Remedy = n.Name, finding.Advise("if it is the node that you mean, run %s", finding.Nodectl("admit", n.Name))
+	return []finding.Finding{f}
 }
 
 func (c Cluster) alertFindings() []finding.Finding {

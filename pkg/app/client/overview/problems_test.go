@@ -46,6 +46,21 @@ func TestOneListWithNextCommands(t *testing.T) {
 	}, lines)
 }
 
+func TestANodeThatAwaitsItsAdmissionIsAProblem(t *testing.T) {
+	db := registry.Labels{"role": "db"}
+	c := facts{quorum: true, entries: []registry.Entry{
+		{Node: registry.Node{Name: "admitted", Declared: db, Granted: db, Admitted: true}, Status: publishing()},
+		{Node: registry.Node{Name: "labelled", Declared: db, Granted: db}, Status: publishing()},
+		{Node: registry.Node{Name: "unnamed"}, Status: publishing()},
+		{Node: registry.Node{Name: "waiting", Declared: db}, Status: publishing()},
+	}}.cluster()
+	c.declared = map[string]registry.Declaration{"admitted": {Labels: db}, "labelled": {Labels: db}, "waiting": {Labels: db}, "absent": {Labels: db}}
+	problems := c.Problems(nil)
+	require.Len(t, problems, 1)
+	require.Regexp(t, "^waiting: admission: .*role=db.*'nodectl admit waiting'", problems[0].String())
+	require.Equal(t, "nodectl admit waiting", problems[0].Next)
+}
+
 func TestExpiringCredentials(t *testing.T) {
 	now := time.Now()
 	ending := func(name string, days int) authority.Credential {

@@ -80,6 +80,10 @@ func read(ctx context.Context, store *clientv3.Client, quorum bool, options ...c
 	if err != nil {
 		return Cluster{}, err
 	}
+	c.declared, err = readAll(ctx, store, registry.Declarations, options)
+	if err != nil {
+		return Cluster{}, err
+	}
 	c.Upgrades, err = upgrades.Read(ctx, store, options...)
 	if err != nil {
 		return Cluster{}, err
