@@ -20,7 +20,7 @@ import (
 // A verb that reaches a cluster must say here where its event comes from. Add a new one only after you have seen that event.
 func TestEveryVerbOfAClusterHasItsEvent(t *testing.T) {
 	bySource := map[string]string{
-		"it writes a key that is no bookkeeping": "label, remove, notify, drain, undrain, promote, demote, settings, ticket, credentials, " +
+		"it writes a key that is no bookkeeping": "label, admit, remove, notify, drain, undrain, promote, demote, settings, ticket, credentials, " +
 			"ca rotate, ca retire, logins revoke, logins unrevoke, replace, apply, secret set, secret delete, " +
 			"group set, group pause, group resume, group promote, group rollback, group delete, group rename, group move, group restore, " +
 			"kubernetes enable, kubernetes upgrade, kubernetes renew, kubernetes remove, kubernetes disable, " +

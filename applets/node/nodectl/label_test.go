@@ -28,3 +28,25 @@ func TestLabelTakesSeveralNodesOrASelector(t *testing.T) {
 		require.Error(t, err, operands)
 	}
 }
+
+func TestALabelByHandOutlastsTheCommitThatHasDeclaredIt(t *testing.T) {
+	for edits, want := range map[string]string{"role=web": "c1", "role-": "c1", "role=db": "", "rack=7 zone-": ""} {
+		order, err := parseLabelOrder(strings.Fields("db1 "+edits), "")
+		require.NoError(t, err)
+		order.followed.Attempt.Head = "c1"
+		n := registry.Node{Name: "db1", Declared: registry.Labels{"role": "db"}}
+		require.NoError(t, order.relabel(&n))
+		require.Equal(t, want, n.EditedDuring, edits)
+		require.False(t, n.Admitted, edits)
+	}
+	require.Contains(t, replacementWarning("db1", registry.Declaration{IsFollowed: true}), "the next commit will replace this change")
+}
+
+func TestAdmitGrantsTheDeclaredLabels(t *testing.T) {
+	db := registry.Labels{"role": "db"}
+	order := labelOrder{admits: true, declared: map[string]registry.Declaration{"db1": {Labels: db}}}
+	n := registry.Node{Name: "db1", Labels: registry.Labels{"role": "db", "own": "1"}, Declared: db}
+	require.NoError(t, order.relabel(&n))
+	require.True(t, n.Admitted)
+	require.Equal(t, db, n.Granted)
+}

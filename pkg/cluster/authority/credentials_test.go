@@ -40,7 +40,7 @@ func TestWhatIsIssued(t *testing.T) {
 			f.must(f.ask(named, &t))
 			f.check(named.grant.Node.Admitted && !plain.grant.Node.Admitted, "%+v %+v", named.grant.Node, plain.grant.Node)
 
-			f.must(f.Remove(f.ctx, "db1"))
+			get(f.Remove(f.ctx, "db1"))
 			successor := f.newMember()
 			successor.request.Name = "db1"
 			f.must(f.ask(successor, f.token(forWatchers)))

@@ -21,7 +21,7 @@ func TestInitKeepsTheNodesKeysAndGuardsTheClusters(t *testing.T) {
 	n.must(n.Init(n.ctx, Options{Labels: registry.Labels{"a": "b"}}, registry.Settings{}))
 	n.holds(replicaFiles)
 	stored, _, err := registry.Get(n.ctx, n.store(), "web-1")
-	if err != nil || !stored.Replica || stored.Granted.String() != "a=b" || stored.Address.String() != ownAddress || !n.has("/own") {
+	if err != nil || !stored.Replica || !stored.Admitted || stored.Granted.String() != "a=b" || stored.Address.String() != ownAddress || !n.has("/own") {
 		t.Errorf("the store has %+v, %v", stored, err)
 	}
 	anonymous := get(local.Access{Endpoints: []string{"http://" + local.Loopback}}.Dial())

@@ -295,7 +295,7 @@ func TestWhichNameAndLabelsANewHeirGets(t *testing.T) {
 	former, given := registry.Labels{"zone": "former"}, registry.Labels{"zone": "given"}
 	old := oldCluster{
 		known: get(n.Testimony()), settings: registry.Settings{Reserved: map[string]registry.Reservation{"reserved": registry.Lost}},
-		nodes: map[string]registry.Node{"lost": {Lost: true, Granted: former}, "reserved": {Granted: former}},
+		nodes: map[string]registry.Node{"lost": {Lost: true, Granted: former, Declared: former}, "reserved": {Granted: former}},
 	}
 	for _, c := range []struct {
 		Options
@@ -305,6 +305,8 @@ func TestWhichNameAndLabelsANewHeirGets(t *testing.T) {
 		_, g, err := n.inheritAsNew(local.State{}, old, c.Options)
 		require.NoError(t, err, c.Name)
 		require.Equal(t, c.want, g.Node.Granted, c.Name)
+		require.True(t, g.Node.Admitted, c.Name)
+		require.Equal(t, c.Name == "lost", g.Node.Declared != nil, c.Name)
 		require.True(t, g.Current, "the node would take it for a grant of a replica without a quorum")
 	}
 }

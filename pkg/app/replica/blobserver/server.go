@@ -164,7 +164,7 @@ func (d *Server) runs(ctx context.Context, n registry.Node, group string, select
 			if placement.Earns(n, r.Selector, e) {
 				return nil
 			}
-			refusal = fmt.Errorf("permission denied: the node matches only by labels that it chose itself; grant them with 'nodectl label %s KEY=VALUE'", n.Name)
+			refusal = fmt.Errorf("permission denied: the node matches only by labels that it chose itself; grant them with 'nodectl label %s KEY=VALUE', or those of corebox.yaml with 'nodectl admit %[1]s'", n.Name)
 		}
 	}
 	return refusal

@@ -299,7 +299,7 @@ func (p Request) checkNodes(i int) error {
 			return fmt.Errorf("would run on %s without %s: %s", n.Name, other, s.Beside[other])
 		}
 		if !Earns(n, p.Selector, p.Entries[i]) {
-			return fmt.Errorf("has secrets or values from the environment, and %s matches only by labels that it chose itself; grant them with 'nodectl label %[1]s KEY=VALUE'", n.Name)
+			return fmt.Errorf("has secrets or values from the environment, and %s matches only by labels that it chose itself; grant them with 'nodectl label %[1]s KEY=VALUE', or those of corebox.yaml with 'nodectl admit %[1]s'", n.Name)
 		}
 		for _, other := range slices.Sorted(maps.Keys(s.Beside)) {
 			theirs := p.Services[p.index(other)].Lock
