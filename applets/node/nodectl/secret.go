@@ -134,7 +134,7 @@ func secretNotes(s secret.Spec, states map[string]secret.State) (notes []string)
 		{secret.Failed, "failed on %s; 'nodectl nodes' shows why"},
 		{secret.Pending, "not yet delivered to %s"},
 		{secret.Down, "not delivered to nodes that are down: %s"},
-		{secret.Withheld, "withheld from nodes that chose their own labels: %s; grant the labels with 'nodectl label NODE KEY=VALUE'"},
+		{secret.Withheld, "withheld from nodes that chose their own labels: %s; grant the labels with 'nodectl label NODE KEY=VALUE', or those of corebox.yaml with 'nodectl admit NODE'"},
 	} {
 		nodes := nodesIn(states, kind.state)
 		if len(nodes) > 0 {

@@ -1,8 +1,6 @@
 package registry
 
 import (
-	"time"
-
 	"github.com/corebox-os/corebox/pkg/cluster/keyspace"
 	"github.com/corebox-os/corebox/pkg/model/layout"
 )
@@ -18,9 +16,6 @@ type Declaration struct {
 	Origin string `json:"origin"` // names the directory
 	// IsFollowed says that the labels are from the repository that the cluster follows.
 	IsFollowed bool `json:"followed,omitempty"`
-	// Commit is the ID of the commit that has last changed them, if they are in Git.
-	Commit     string    `json:"commit,omitempty"`
-	CommitTime time.Time `json:"commitTime,omitzero"`
 }
 
 // Declare gives the node the labels of its Declaration, and removes those that an earlier one has given it.

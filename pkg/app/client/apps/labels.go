@@ -24,12 +24,7 @@ func (c *Client) ProposeLabels(ctx context.Context, i plan.Intent, relabelled []
 	var consent plan.Consent
 	for _, r := range all {
 		p := r.Plan()
-		if nodes := r.Joining(); len(nodes) > 0 {
-			c.Say(fmt.Sprintf("%s: comes to %s", p.Application, plan.SomeNodes(nodes)))
-		}
-		if nodes := r.Leaving(); len(nodes) > 0 {
-			c.Say(fmt.Sprintf("%s: leaves %s", p.Application, plan.SomeNodes(nodes)))
-		}
+		c.sayEach("", movesOf(r))
 		c.showFindings(p.Application+": ", p)
 		consent = cmp.Or(consent, p.Consent(i))
 	}
@@ -40,6 +35,17 @@ func (c *Client) ProposeLabels(ctx context.Context, i plan.Intent, relabelled []
 		return nil
 	}
 	return consent.Obtain(c.Ask)
+}
+
+// movesOf says which nodes get a group, and which lose it.
+func movesOf(r plan.Relabelling) (lines []string) {
+	if nodes := r.Joining(); len(nodes) > 0 {
+		lines = append(lines, fmt.Sprintf("%s: comes to %s", r.Now.Name, plan.SomeNodes(nodes)))
+	}
+	if nodes := r.Leaving(); len(nodes) > 0 {
+		lines = append(lines, fmt.Sprintf("%s: leaves %s", r.Now.Name, plan.SomeNodes(nodes)))
+	}
+	return lines
 }
 
 func (c *Client) relabellings(ctx context.Context, relabelled []registry.Node) ([]plan.Relabelling, error) {
