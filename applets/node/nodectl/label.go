@@ -87,14 +87,6 @@ func (o labelOrder) contradicts(n registry.Node) bool {
 	return false
 }
 
-func replacementWarning(node string, d registry.Declaration) string {
-	next := "'nodectl apply'"
-	if d.IsFollowed {
-		next = "commit"
-	}
-	return fmt.Sprintf("%s has the labels %s from corebox.yaml, so the next %s will replace this change; to keep it, make it in %s", node, d.Labels, next, d.Origin)
-}
-
 func (c clusterVerbs) admit(ctx *ucli.Context) error {
 	return c.changeLabels(ctx, &labelOrder{nodes: ctx.Args().Slice(), admits: true})
 }
@@ -139,7 +131,8 @@ func (c clusterVerbs) proposeLabels(ctx *ucli.Context, order *labelOrder) (names
 		for i, n := range nodes {
 			declared := order.declared[n.Name]
 			if order.contradicts(n) {
-				client.Warn(replacementWarning(n.Name, declared))
+				const format = "%s has the labels %s from corebox.yaml, so the next commit will replace this change, as will 'nodectl apply'; to keep it, make it in %s"
+				client.Warn(fmt.Sprintf(format, n.Name, declared.Labels, declared.Origin))
 			}
 			if order.admits {
 				client.Say(fmt.Sprintf("%s at %s: corebox.yaml grants it %s", n.Name, n.Address, cmp.Or(declared.Labels.String(), "no labels")))

@@ -39,7 +39,6 @@ func TestALabelByHandOutlastsTheCommitThatHasDeclaredIt(t *testing.T) {
 		require.Equal(t, want, n.EditedDuring, edits)
 		require.False(t, n.Admitted, edits)
 	}
-	require.Contains(t, replacementWarning("db1", registry.Declaration{IsFollowed: true}), "the next commit will replace this change")
 }
 
 func TestAdmitGrantsTheDeclaredLabels(t *testing.T) {

@@ -14,8 +14,6 @@ const Declarations keyspace.Map[Declaration] = layout.DeclaredLabels
 type Declaration struct {
 	Labels Labels `json:"labels"`
 	Origin string `json:"origin"` // names the directory
-	// IsFollowed says that the labels are from the repository that the cluster follows.
-	IsFollowed bool `json:"followed,omitempty"`
 }
 
 // Declare gives the node the labels of its Declaration, and removes those that an earlier one has given it.

@@ -14,7 +14,7 @@ type Labelling struct {
 	Name        string
 	Declaration registry.Declaration // it is deleted if it has no labels
 	Node        *registry.Node       // as it will be; nil if no node has the name
-	Edits       string               // as `nodectl label` takes them
+	Text        string               // for the plan and the event
 }
 
 // Label stores each declaration together with its node. It stops at a name whose keys are no longer as the plan has read them.
@@ -29,7 +29,7 @@ func (r Runner) Label(ctx context.Context, planned *keyspace.Copy, all []Labelli
 			writes = append(writes, node.Put(*l.Node))
 		}
 		unchanged := []keyspace.Condition{planned.Unchanged(string(declaration)), planned.Unchanged(string(node))}
-		described := events.With(ctx, events.Event{Verb: "label", Detail: l.Edits})
+		described := events.With(ctx, events.Event{Verb: "label", Detail: l.Text})
 		if err := keyspace.Commit(described, r.Status.Store, unchanged, writes...); err != nil {
 			return fmt.Errorf("cannot label %s: %w", l.Name, err)
 		}
