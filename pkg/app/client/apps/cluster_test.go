@@ -112,10 +112,12 @@ func newCluster(t *testing.T) *cluster {
 }
 
 // operatorAccess has a certificate, because the judge asks the nodes only for an operator.
-func operatorAccess(t *testing.T) local.Access {
+func operatorAccess(t *testing.T) local.Access { return accessAs(t, layout.Operator) }
+
+func accessAs(t *testing.T, role layout.Role, groups ...string) local.Access {
 	public, private, err := ed25519.GenerateKey(nil)
 	require.NoError(t, err)
-	template := &x509.Certificate{Subject: pkix.Name{Organization: []string{string(layout.Operator)}}}
+	template := &x509.Certificate{Subject: pkix.Name{Organization: []string{string(role)}, OrganizationalUnit: groups}}
 	cert, err := x509.CreateCertificate(strings.NewReader(strings.Repeat("serial", 10)), template, template, public, private)
 	require.NoError(t, err)
 	key, err := x509.MarshalPKCS8PrivateKey(private)
