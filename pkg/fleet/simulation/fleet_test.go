@@ -47,6 +47,7 @@ type shape struct {
 	canaries       int
 	batch          string
 	countsBytes    bool
+	hasRacks       bool // the commits give labels to the nodes
 }
 
 // A content is what a revision or a release does to a node.

@@ -133,6 +133,7 @@ func (f *fleet) checkWrite(c kvtest.Commit) {
 	for _, e := range c.Events {
 		f.checkRevision(c, e)
 		change := changeOf(e)
+		f.checkLabels(c, e, hasEvent)
 		if change != "" {
 			f.note(change)
 		}

@@ -54,6 +54,9 @@ func (f *fleet) unsettled(mustSucceed bool) string {
 	if why := f.unfollowed(followed, groups.Groups, mustSucceed); why != "" {
 		return why
 	}
+	if why := f.unlabelled(groups.Nodes); why != "" {
+		return why
+	}
 	for _, n := range f.nodes {
 		if n.boot != nil && n.isActive && n.status.State == control.Waiting {
 			n.reboot()

@@ -86,6 +86,11 @@ func (f *fleet) fetch(ctx context.Context, r remote.Request) remote.Reply {
 			return remote.Reply{Failure: err.Error()}
 		}
 	}
+	if text := f.nodesOf(r.Head); text != "" {
+		if err := os.WriteFile(filepath.Join(r.Dir, "corebox.yaml"), []byte(text), 0o600); err != nil {
+			return remote.Reply{Failure: err.Error()}
+		}
+	}
 	return remote.Reply{Commit: gitsource.Commit{ID: r.Head, Author: "ann@example.com"}}
 }
 

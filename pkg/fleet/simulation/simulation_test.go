@@ -22,6 +22,7 @@ var (
 
 // A story is a few minutes in which everything happens at once.
 type story struct {
+	ofLabels *rand.Rand // nil if no commit has labels
 	*rand.Rand
 	hasFaults, hasBadChanges bool
 }
@@ -35,7 +36,7 @@ func (s story) shape() shape {
 	some := func(count int) []int { return s.Perm(size)[:count] }
 	return shape{
 		size: size, learners: s.IntN(3), manual: some(s.IntN(2)), canaries: min(1, s.IntN(3)), batch: []string{"1", "2", "100%"}[s.IntN(3)],
-		instances: map[string][]int{base: some(2), site: some(2 + s.IntN(2)), shop: some(1)},
+		hasRacks: s.ofLabels != nil, instances: map[string][]int{base: some(2), site: some(2 + s.IntN(2)), shop: some(1)},
 	}
 }
 
@@ -126,6 +127,7 @@ func (s story) tempt(f *fleet) {
 
 func (s story) tell(f *fleet) {
 	for range 12 {
+		f.changeNode(s.ofLabels)
 		if s.hasFaults && s.IntN(5) < 2 {
 			s.fault(f)
 		} else {
@@ -155,6 +157,9 @@ func TestEverythingAtOnce(t *testing.T) {
 		t.Run(fmt.Sprint("seed ", seed), func(t *testing.T) {
 			t.Parallel()
 			s := story{Rand: rand.New(rand.NewPCG(seed, 0))}
+			if seed%3 == 2 {
+				s.ofLabels = rand.New(rand.NewPCG(seed, 2))
+			}
 			s.hasFaults, s.hasBadChanges = s.IntN(3) > 0, s.IntN(2) == 0
 			simulate(t, s.shape(), s.tell)
 			if t.Failed() {
