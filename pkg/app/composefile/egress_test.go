@@ -40,6 +40,7 @@ func TestEgress(t *testing.T) {
 		{"", "network_mode: host, x-corebox: {confined: true}", "cannot hold with 'network_mode: host'"},
 		{"confined: true", "x-corebox: {metadata: true}", "keeps it from the metadata service too"},
 		{"", "labels: {io.corebox.egress: ''}", "is reserved"},
+		{"", "labels: {io.corebox.metadata: 'true'}", "is reserved; use x-corebox.metadata instead"},
 		{"", "pre_start: [{command: [x], labels: {io.corebox.egress: ''}}]", "is reserved"},
 	} {
 		_, _, err := read(t, file(c[0], c[1]))

@@ -89,8 +89,11 @@ func (d *draft) check() error {
 		return errors.New("a pre_start hook cannot have env_file or label_file in a group; use environment and labels")
 	}
 	for label := range c.Labels {
-		if strings.HasPrefix(label, project.GroupLabel) || label == project.LockLabel || label == egress.Label || label == egress.MetadataLabel {
+		if strings.HasPrefix(label, project.GroupLabel) || label == project.LockLabel || label == egress.Label {
 			return fmt.Errorf("the label %s is reserved", label)
+		}
+		if label == egress.MetadataLabel {
+			return fmt.Errorf("the label %s is reserved; use %s.metadata instead", label, extension)
 		}
 	}
 	for _, hook := range c.PreStart {

@@ -102,13 +102,13 @@ func (d *daemon) isUnusedPort(v registrar.Verdict) bool {
 	return slices.Contains(l.UnusedPorts(), v.Name) && !l.HasWorked(portOf(v.Instance, labels).Service, v.Instance.Target)
 }
 
-// withoutTransfers removes the ports that Compose services open only for one client, unless all of a range has once been open.
-func (d *daemon) withoutTransfers(verdicts []registrar.Verdict) []registrar.Verdict {
-	declared, open := map[string][]uint16{}, map[string][]uint16{} // by container
-	for _, v := range d.registrar.Passing() {
+// transfersOf returns, by container, the ports that it opens only for one client.
+func transfersOf(passing, failing []registrar.Verdict) map[string][]uint16 {
+	declared, open := map[string][]uint16{}, map[string][]uint16{}
+	for _, v := range passing {
 		open[v.Container.ID] = append(open[v.Container.ID], v.Instance.Target)
 	}
-	for _, v := range slices.Concat(d.registrar.Passing(), d.registrar.Failing()) {
+	for _, v := range slices.Concat(passing, failing) {
 		if v.Instance.Protocol == service.TCP {
 			declared[v.Container.ID] = append(declared[v.Container.ID], v.Instance.Target)
 		}
@@ -117,6 +117,12 @@ func (d *daemon) withoutTransfers(verdicts []registrar.Verdict) []registrar.Verd
 	for id, ports := range declared {
 		transfers[id] = project.PortsForOneClient(ports, open[id])
 	}
+	return transfers
+}
+
+// withoutTransfers removes the ports that Compose services open only for one client, unless all of a range has once been open.
+func (d *daemon) withoutTransfers(verdicts []registrar.Verdict) []registrar.Verdict {
+	transfers := transfersOf(d.registrar.Passing(), d.registrar.Failing())
 	return slices.DeleteFunc(verdicts, func(v registrar.Verdict) bool {
 		if !slices.Contains(transfers[v.Container.ID], v.Instance.Target) {
 			return false

@@ -20,3 +20,16 @@ func TestACheckOfOnePortAsksNothingOfAnother(t *testing.T) {
 		require.True(t, isPresumed(port("shop-web-8443", 8443), labels), label)
 	}
 }
+
+func TestOnlyARangeBesideAnOpenPortOfItsContainerIsForTransfers(t *testing.T) {
+	ports := func(id string, targets ...uint16) (all []registrar.Verdict) {
+		for _, target := range targets {
+			v := registrar.Verdict{Instance: service.Instance{Target: target, Protocol: service.TCP}}
+			v.Container.ID = id
+			all = append(all, v)
+		}
+		return all
+	}
+	transfers := transfersOf(ports("ftp", 21, 2001), append(ports("ftp", 990, 2000, 2002), ports("down", 21, 2000, 2001, 2002)...))
+	require.Equal(t, map[string][]uint16{"ftp": {2000, 2001, 2002}, "down": nil}, transfers)
+}

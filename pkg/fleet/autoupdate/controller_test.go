@@ -330,6 +330,10 @@ func TestNoUpdateReplacesAContainerWithDataInNoMount(t *testing.T) {
 		require.Equal(t, 1, respond([]string{"/app/uploads"}, nil))
 		require.Contains(t, fmt.Sprint(c.read().Warnings), "service web has data in no mount")
 		require.Equal(t, 1, respond(nil, errors.New("no connection")), "the node may have such data")
+		_, err := c.operator.Delete(t.Context(), layout.Live+"n1")
+		c.check(err)
+		require.Equal(t, 1, respond(nil, nil), "a node that is down may have such data too")
+		c.check(registry.Live.At("n1").Set(t.Context(), c.operator, registry.Status{Compose: project.BaseAbility}))
 		require.Equal(t, 2, respond(nil, nil))
 	})
 }

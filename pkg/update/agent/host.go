@@ -51,7 +51,8 @@ func NodeOptions(log logrus.FieldLogger) (Options, error) {
 		Root: "/", Dir: gate.Dir, Socket: control.Socket, Disk: bootdisk.Open, Log: log, Ready: func() {},
 		Host: Host{
 			MachineID: ids[0], BootID: ids[1], Name: hostname, Systemd: true,
-			Booting: gate.Booting, Validate: gate.Validate, Baseline: gate.Capture, Reboot: gate.Reboot, WakesUpdater: wakesUpdater,
+			Booting: gate.Booting, Baseline: gate.Capture, Reboot: gate.Reboot, WakesUpdater: wakesUpdater,
+			Validate:  func(ctx context.Context, device string) error { return gate.Validate(ctx, device, log.Warnf) },
 			StoreOff:  func(ctx context.Context) bool { return gate.Off(ctx, "kvd.service") },
 			Broadcast: func(message string) int { return broadcast("/dev", message) },
 		},

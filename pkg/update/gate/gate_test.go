@@ -41,14 +41,15 @@ func TestValidateUsesEachVersionsPrograms(t *testing.T) {
 		return tree(t, map[string]string{validators + "/a.conf": "parser", "usr/bin/parser": "#!/bin/sh\n" + script})
 	}
 	lenient, strict := version("true"), version("echo unknown key; exit 1")
-	if err := validate(t.Context(), lenient, strict); fmt.Sprint(err) != "a.conf: unknown key" {
-		t.Errorf("a stricter version: %v", err)
-	}
-	require.NoError(t, validate(t.Context(), strict, lenient))
-	require.NoError(t, validate(t.Context(), strict, strict))
-	require.NoError(t, validate(t.Context(), strict, t.TempDir()))
-	require.NoError(t, validate(t.Context(), lenient, lenient))
-	if validate(t.Context(), tree(t, map[string]string{validators + "/b.conf": "exit 1"}), strict) == nil {
+	var journal string
+	err := validate(t.Context(), lenient, strict, func(format string, args ...any) { journal += fmt.Sprintf(format, args...) })
+	require.EqualError(t, err, "a.conf: exit status 1; 'journalctl -u updated' on the node has its output")
+	require.Contains(t, journal, "unknown key")
+	require.NoError(t, validate(t.Context(), strict, lenient, t.Logf))
+	require.NoError(t, validate(t.Context(), strict, strict, t.Logf))
+	require.NoError(t, validate(t.Context(), strict, t.TempDir(), t.Logf))
+	require.NoError(t, validate(t.Context(), lenient, lenient, t.Logf))
+	if validate(t.Context(), tree(t, map[string]string{validators + "/b.conf": "exit 1"}), strict, t.Logf) == nil {
 		t.Error("the failure of another validator is an excuse")
 	}
 }

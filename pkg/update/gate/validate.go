@@ -20,8 +20,9 @@ import (
 const validators = "usr/lib/corebox/validate.d"
 
 // Validate mounts the root on a device and lets that version's programs check this node's
-// configuration. The caller has verified the device's contents.
-func Validate(ctx context.Context, device string) (err error) {
+// configuration. The caller has verified the device's contents. Every role reads the error, so only logf gets
+// the programs' output, which may quote a secret.
+func Validate(ctx context.Context, device string, logf func(string, ...any)) (err error) {
 	root, err := os.MkdirTemp("/run/corebox", "staged")
 	if err != nil {
 		return err
@@ -31,12 +32,12 @@ func Validate(ctx context.Context, device string) (err error) {
 		return fmt.Errorf("cannot mount the staged root %s: %w", device, err)
 	}
 	defer func() { err = errors.Join(err, unix.Unmount(root, unix.MNT_DETACH)) }()
-	return validate(ctx, "/", root)
+	return validate(ctx, "/", root, logf)
 }
 
 // validate ignores what the running version rejects as well: the update does not make it
 // worse, and may be what fixes it.
-func validate(ctx context.Context, running, staged string) error {
+func validate(ctx context.Context, running, staged string, logf func(string, ...any)) error {
 	before, err := loadValidators(running)
 	if err != nil {
 		return err
@@ -45,19 +46,19 @@ func validate(ctx context.Context, running, staged string) error {
 	for _, check := range after {
 		failure := run(ctx, check)
 		if failure != nil && !slices.ContainsFunc(before, func(old health.Check) bool { return old.Name == check.Name && run(ctx, old) != nil }) {
+			logf("%v", *failure)
 			err = errors.Join(err, rejection(check, *failure))
 		}
 	}
 	return errors.Join(err, ctx.Err())
 }
 
-// rejection has the output, because the release's own validators say there which setting is wrong.
 func rejection(check health.Check, f health.Failure) error {
 	if errors.Is(f.Err, context.DeadlineExceeded) {
 		return fmt.Errorf("%s: %w", check.Name, f.Err)
 	}
 	if f.Output != "" {
-		f.Err = errors.New(f.Output)
+		return fmt.Errorf("%s: %s; 'journalctl -u updated' on the node has its output", check.Name, f.Public())
 	}
 	return fmt.Errorf("%s: %s", check.Name, f.Public())
 }

@@ -49,6 +49,7 @@ func TestUpgradesOfSitesThatAnswerEarlyOrElsewhere(t *testing.T) {
 		a new moving logging; b new ranged stateless
 		a upgrade good; b upgrade busy
 		a upgrade busy; b upgrade good
+		a upgrade astray; b upgrade astray
 	`)
 }
 

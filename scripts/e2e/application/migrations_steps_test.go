@@ -139,7 +139,7 @@ func (s *shelf) nextApplications(random *rand.Rand) string {
 
 func (s *shelf) nextUpgrade(random *rand.Rand, n *notes) string {
 	s.isSound[n.name] = !s.isSound[n.name]
-	migrations := "crash late busy busy hang broken"
+	migrations := "crash late busy busy hang astray broken"
 	switch {
 	case n.shape.Has(following): // a sound version would only wait for its day
 		return n.name + " publish " + anyOf(random, "crash late busy")
@@ -148,7 +148,7 @@ func (s *shelf) nextUpgrade(random *rand.Rand, n *notes) string {
 	case s.isSound[n.name]:
 		migrations = "good good good slow"
 	case n.shape.Has(inner) && !n.shape.Has(checked): // nothing shows that such a version is broken
-		migrations = "crash late busy hang"
+		migrations = "crash late busy hang astray"
 	}
 	return n.name + " upgrade " + anyOf(random, migrations)
 }

@@ -15,8 +15,9 @@ const walkBatch = 256
 
 // Walk visits the regular files that the container has created or changed in its own layer, the shallowest first.
 // It enters only the directories that enters selects, leaves out what it cannot read, and ends with ctx.
-func (f FS) Walk(ctx context.Context, enters func(dir string) bool, visit func(name string, info fs.FileInfo)) {
-	for queue := []string{"/"}; len(queue) > 0 && ctx.Err() == nil; queue = queue[1:] {
+// It also looks into the mounts at some targets.
+func (f FS) Walk(ctx context.Context, enters func(dir string) bool, visit func(name string, info fs.FileInfo), targets ...string) {
+	for queue := append([]string{"/"}, targets...); len(queue) > 0 && ctx.Err() == nil; queue = queue[1:] {
 		f.readDir(ctx, queue[0], func(name string, info fs.FileInfo) {
 			switch {
 			case f.IsMountPoint(name):
@@ -30,7 +31,7 @@ func (f FS) Walk(ctx context.Context, enters func(dir string) bool, visit func(n
 }
 
 func (f FS) readDir(ctx context.Context, name string, visit func(name string, info fs.FileInfo)) {
-	found, err := subtree{base: f.own, name: name}.find()
+	found, err := f.written(name).find()
 	if err != nil {
 		return
 	}

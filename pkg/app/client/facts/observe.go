@@ -241,16 +241,19 @@ func (r *Reader) askNodes(ctx context.Context, c *Change) error {
 }
 
 // WithSteps returns the facts of a change with the steps of its nodes, which it asks unless Observe has. It fails
-// unless each node of the wanted state that is up has responded.
+// unless each node of the wanted state that is up has responded, and at least one node of each service that gets another image.
 func (r *Reader) WithSteps(ctx context.Context, c Change) (plan.Facts, error) {
 	if len(c.Planned) == 0 {
 		if err := r.askNodes(ctx, &c); err != nil {
 			return c.Facts, err
 		}
 	}
+	isPlanned := func(node string) bool { return slices.Contains(c.Planned, node) }
 	for _, s := range c.Wanted.Services {
+		now, _ := c.Now.Find(s.Name)
+		isUnseen := now.ImageDigest() != s.ImageDigest() && !slices.ContainsFunc(s.Nodes, isPlanned)
 		for _, node := range s.Nodes {
-			if _, isUp := r.Catalog.Live[node]; isUp && !slices.Contains(c.Planned, node) {
+			if _, isUp := r.Catalog.Live[node]; isUp && !isPlanned(node) || isUnseen {
 				return c.Facts, fmt.Errorf("cannot ask %s what its containers have in no mount", node)
 			}
 		}

@@ -6,6 +6,7 @@ import (
 
 	"github.com/corebox-os/corebox/pkg/app/reconcile/spec"
 	"github.com/corebox-os/corebox/pkg/app/reconcile/state"
+	"github.com/corebox-os/corebox/pkg/base/lists"
 	"github.com/corebox-os/corebox/pkg/base/size"
 	"github.com/corebox-os/corebox/pkg/model/project"
 )
@@ -46,6 +47,10 @@ func (p *planner) noteSuccessions() {
 			if len(old) == 1 && p.canFill(s, m, old[0]) { // the files of several containers do not fit into one mount
 				next.Fills = append(next.Fills, m.Target)
 			}
+			wasAnonymous := slices.ContainsFunc(old[0].Mounts, func(o spec.MountedPlace) bool { return o.Target == m.Target && o.IsAnonymous() })
+			if m.Kind == spec.Inherited && !wasAnonymous {
+				next.NewVolumes = append(next.NewVolumes, m.Target)
+			}
 		}
 		if !next.IsUpgrade && len(next.Fills) == 0 {
 			continue
@@ -57,14 +62,19 @@ func (p *planner) noteSuccessions() {
 	}
 }
 
-// isUpgradeOnData reports whether a service may look for the data that it keeps at another path than it is mounted at.
+// isUpgradeOnData reports whether a service may look for the application's data at another place than before. A site that no
+// longer finds its database server often falls back to SQLite.
 func (p *planner) isUpgradeOnData(s spec.Service, old *state.Container) bool {
 	if s.Consent.EmptyVolumes || s.Limits.IsReturning {
 		return false
 	}
+	hasData := func(place spec.MountedPlace) bool { return !place.ReadOnly && p.places.isWritten(place) }
+	settled := p.facts.Record.Settled[s.Name].Digest
+	if isChanged := !old.Image.Is(s.Image) || settled != "" && settled != s.Digest; isChanged {
+		return slices.ContainsFunc(lists.FlatMap(p.request.Services, p.places.of), hasData)
+	}
 	return slices.ContainsFunc(p.places.of(s), func(place spec.MountedPlace) bool {
-		hasData := !place.ReadOnly && p.places.isWritten(place)
-		return hasData && (!old.Image.Is(s.Image) || !slices.Contains(old.Targets, place.Target))
+		return hasData(place) && !slices.Contains(old.Targets, place.Target)
 	})
 }
 

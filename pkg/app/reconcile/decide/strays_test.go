@@ -2,6 +2,7 @@ package decide
 
 import (
 	"slices"
+	"strings"
 	"testing"
 
 	"github.com/stretchr/testify/require"
@@ -60,5 +61,32 @@ func TestANewImageOrTargetOnDataIsWatchedForANewDatabase(t *testing.T) {
 		f.Services[0].Image.ID = c.image
 		runs(f, service("db", c.old))
 		require.Equal(t, c.want, planOf(t, f).Record.Trial.Successions["db"].IsUpgrade, c)
+	}
+}
+
+func TestAVariableMayLeadToANewDatabaseToo(t *testing.T) {
+	for digest, want := range map[string]bool{"old": false, "new": true} {
+		f := trialOf(service("db", "/data=rows"))
+		runs(f, f.Services[0])
+		f.Record.Settled["db"], f.Services[0].Digest = state.Definition{Digest: "old"}, digest
+		require.Equal(t, want, planOf(t, f).Record.Trial.Successions["db"].IsUpgrade)
+	}
+}
+
+func TestOnlyAFirstAnonymousVolumeIsWatchedForANewDatabase(t *testing.T) {
+	f := trialOf(service("db", "/data=rows"))
+	f.Services[0].Image.ID = "2"
+	f.Services[0].Mounts = append(f.Services[0].Mounts, spec.Mount{Target: "/config", Kind: spec.Inherited}, spec.Mount{Target: "/new", Kind: spec.Inherited})
+	runs(f, service("db", "/data=rows", "/config="+strings.Repeat("a", 64)))
+	require.Equal(t, []string{"/new"}, planOf(t, f).Record.Trial.Successions["db"].NewVolumes)
+}
+
+func TestASiteWithoutDataIsWatchedIfItsApplicationHasSome(t *testing.T) {
+	for db, want := range map[string]bool{"/data=rows": true, "/data=rows:ro": false} {
+		f := trialOf(service("web"), service("db", db))
+		runs(f, service("web"))
+		runs(f, service("db", db))
+		f.Services[0].Image.ID = "2"
+		require.Equal(t, want, planOf(t, f).Record.Trial.Successions["web"].IsUpgrade)
 	}
 }

@@ -65,6 +65,37 @@ func TestASiteThatStaysBusyOpensAfterTheTimeoutWithAWarning(t *testing.T) {
 	require.Contains(t, u.record.Trial.Doubts[0], "service app was still busy")
 }
 
+func TestOnlyWorkThatGoesOnWithoutClientsShortensTheWait(t *testing.T) {
+	for isOfClients, want := range map[bool]time.Duration{true: 2 * time.Minute, false: 30 * time.Second} {
+		u := newSiteUpgrade(t, 2*time.Minute)
+		u.pass(time.Hour)
+		ofNewVersion := u.activity
+		u.activity = func(b *box) state.Activity {
+			if b.Service != "app" || b.format() == 2 {
+				return ofNewVersion(b)
+			}
+			until := u.now
+			if isOfClients && !u.drainedAt.IsZero() {
+				until = u.drainedAt
+			}
+			return state.Activity{CPU: until.Sub(b.StartedAt)}
+		}
+		require.NoError(t, u.try(t.Context()))
+		require.InDelta(t, want.Seconds(), u.runOfApp().Seconds(), 6)
+	}
+}
+
+func TestAChangedWorkerKeepsAGoodUpgradeWithinFiveSeconds(t *testing.T) {
+	s := newStoryOn(t, secondDisk)
+	u := s.upgrade(func(f *file) { f[app].version, f[proxy].setting = 2, 1 })
+	u.workers, u.trial.Services[migrate].Changed, u.sleepTime = []string{"proxy"}, false, 250*time.Millisecond
+	require.NoError(t, u.try(t.Context()))
+	answered, worker := u.of("app")[0].workEnds, u.of("proxy")[0].StartedAt
+	require.Greater(t, worker.Sub(answered), time.Second)
+	require.GreaterOrEqual(t, u.now.Sub(worker), 3*time.Second)
+	require.LessOrEqual(t, u.now.Sub(answered), 5*time.Second)
+}
+
 func TestWhatOurRequestsCauseIsNoWork(t *testing.T) {
 	u := newSiteUpgrade(t, 0)
 	var requests uint64

@@ -24,12 +24,14 @@ const pagePatience = 5 * time.Second
 // noteServed comes BEFORE the application is closed.
 func (r *run) noteServed(ctx context.Context) (map[string]state.Served, error) {
 	all := map[string]state.Served{}
+	busy := r.alwaysBusy(ctx, r.facts.Containers.Active())
 	for _, c := range r.facts.Containers.Active() {
 		s := r.facts.Definition(c.Service)
 		served, err := r.servedBy(ctx, s, c)
 		if err != nil {
 			return nil, fmt.Errorf("cannot check service %s: %w", c.Service, err)
 		}
+		served.WasBusy = slices.Contains(busy, c.Service)
 		isDatabase := project.RoleOf(c.Service, c.Image.Repository(), nil) == project.DatabaseRole // Redis logs a request as an attack
 		for _, l := range served.Ports {
 			if l.Published == "" || !l.Accepts || isDatabase || hasRoute(s, l.Port) {
@@ -57,23 +59,45 @@ func (r *run) servedBy(ctx context.Context, s spec.Service, c *state.Container) 
 	if err != nil {
 		return state.Served{}, err
 	}
-	served := state.Served{IsServer: sockets.IsServer(), Digest: s.Digest, Command: s.Command, WasBusy: r.isAlwaysBusy(ctx, c)}
+	served := state.Served{IsServer: sockets.IsServer(), Digest: s.Digest, Command: s.Command}
 	served.IsUndeclared = len(sockets.Open) > 0 && len(sockets.Serving()) == 0 && !sockets.SharesSocket
 	ports, err := r.Host.Ports(ctx, c)
 	served.Open, served.Ports = health.Lasting(sockets, ports)
 	return served, err
 }
 
-// isAlwaysBusy also looks at the present, because the start of a young container outweighs the rest of its run.
-func (r *run) isAlwaysBusy(ctx context.Context, c *state.Container) bool {
+// alwaysBusy returns services. It also looks at the present, because the start of a young container outweighs the rest of its run.
+func (r *run) alwaysBusy(ctx context.Context, containers state.Containers) (services []string) {
 	const moment = time.Second
-	before, err := r.Host.Activity(ctx, c)
-	if err != nil || !health.IsBusy(before, r.Host.Now().Sub(c.StartedAt)) { // after an error, it has just exited
-		return false
+	before := map[*state.Container]state.Activity{}
+	for _, c := range containers {
+		if a, err := r.Host.Activity(ctx, c); err == nil && health.IsBusy(a, r.Host.Now().Sub(c.StartedAt)) { // after an error, it has just exited
+			before[c] = a
+		}
+	}
+	if len(before) == 0 {
+		return nil
 	}
 	r.Host.Sleep(ctx, moment)
-	after, err := r.Host.Activity(ctx, c)
-	return err == nil && health.IsBusy(after.Since(before), moment)
+	for _, c := range containers {
+		earlier, wasBusy := before[c]
+		if after, err := r.Host.Activity(ctx, c); wasBusy && err == nil && health.IsBusy(after.Since(earlier), moment) {
+			services = append(services, c.Service)
+		}
+	}
+	return services
+}
+
+// noteOwnWork comes AFTER the clients have left. Work that has ended with them does not excuse that of the new version.
+func (r *run) noteOwnWork(ctx context.Context) {
+	all := r.record.Transaction.Served
+	suspects := r.facts.Containers.Active().Where(func(c *state.Container) bool { return all[c.Service].WasBusy && r.mayMigrate(c.Service) })
+	busy := r.alwaysBusy(ctx, suspects)
+	for _, c := range suspects {
+		served := all[c.Service]
+		served.WasBusy = slices.Contains(busy, c.Service)
+		all[c.Service] = served
+	}
 }
 
 func hasRoute(s spec.Service, port uint16) bool {

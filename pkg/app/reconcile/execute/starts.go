@@ -9,6 +9,7 @@ import (
 
 	"github.com/dustin/go-humanize/english"
 
+	"github.com/corebox-os/corebox/pkg/app/reconcile/decide"
 	"github.com/corebox-os/corebox/pkg/app/reconcile/health"
 	"github.com/corebox-os/corebox/pkg/app/reconcile/spec"
 	"github.com/corebox-os/corebox/pkg/app/reconcile/state"
@@ -96,6 +97,9 @@ func (r *run) atRest(ctx context.Context, services []string, answer goal) goal {
 			return f
 		case !hasAnswered:
 			rest, runs = r.beginRest(ctx, started, rest.Since.IsZero()), runsOf(status, services)
+			rest.PrecedesWorkers = slices.ContainsFunc(r.plan.Updates, func(u decide.Update) bool {
+				return u.AwaitsVerdict && !slices.Contains(services, u.Service.Name)
+			})
 			return stillBusy
 		}
 		if _, isBusy := rest.HasEnded(); isBusy {

@@ -71,7 +71,7 @@ func (u update) fillMounts(ctx context.Context, containers state.Containers) (ha
 func (r *run) judgeDatabases(ctx context.Context, status state.Status) condition.Finding {
 	for _, c := range status.Containers {
 		from := r.record.Trial.Successions[c.Service]
-		if !from.IsUpgrade || c.ID == from.Container {
+		if !from.IsUpgrade || c.ID == from.Container || r.record.Transaction.IsOld(c) {
 			continue
 		}
 		name, err := r.Host.NewDatabase(ctx, c, from)
@@ -81,7 +81,7 @@ func (r *run) judgeDatabases(ctx context.Context, status state.Status) condition
 			return f
 		}
 		if name != "" {
-			const format = "has written the database %s to its container, and not to a mount; mount its data where this version looks for it, or list that path in x-corebox.disposable"
+			const format = "has begun the database %s beside its data; tell this version where its data is, or list that path in x-corebox.disposable"
 			return condition.Finding{Want: status.Wants[c.Service], Problem: fmt.Sprintf(format, name), Final: true}
 		}
 	}

@@ -34,7 +34,14 @@ func TestAnUpgradeThatBeginsADatabaseBesideItsVolumeFails(t *testing.T) {
 	v, err = u.executor().Check(t.Context(), u.trial)
 	require.NoError(t, err)
 	require.True(t, v.Final)
-	require.Contains(t, v.Problem, "service app has written the database /app/shop.db to its container")
+	require.Contains(t, v.Problem, "service app has begun the database /app/shop.db beside its data")
+}
+
+func TestNoWorkerFetchesWorkForADatabaseBesideTheData(t *testing.T) {
+	u := newUpgrade(t, func(f *file) { f[app].version, f[proxy].version = 2, 2 })
+	u.workers, u.strayDatabases = []string{"proxy"}, map[string]string{"app": "/app/shop.db"}
+	require.ErrorContains(t, u.try(t.Context()), "service app has begun the database /app/shop.db")
+	require.Empty(t, u.where(func(b *box) bool { return b.Service == "proxy" && b.runs() && !b.isCutOff }))
 }
 
 func TestANewMountIsFilledOnceBeforeItsFirstStart(t *testing.T) {

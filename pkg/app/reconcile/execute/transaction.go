@@ -29,7 +29,11 @@ func (r *run) doOfTransaction(waits context.Context, op decide.Operation) error 
 	case decide.Drain:
 		limited, cancel := context.WithTimeout(waits, r.plan.Transaction().Timeout)
 		defer cancel()
-		return r.Host.DrainEntrance(limited)
+		if err := r.Host.DrainEntrance(limited); err != nil {
+			return err
+		}
+		r.noteOwnWork(ctx)
+		return nil
 	case decide.StopStores:
 		return r.stopStores(ctx, op.Containers)
 	case decide.Close:
@@ -149,7 +153,10 @@ func (r *run) awaitVerdict(ctx context.Context, wait waiter, verdict *health.Ver
 		r.noteLacks(status.Now, nil, except)
 		lacks := r.lacks(ctx, status, services)
 		r.noteLacks(status.Now, lacks, except)
-		return verdict.Of(status, lacks)
+		if f := verdict.Of(status, lacks); f.Problem != "" {
+			return f
+		}
+		return r.judgeDatabases(ctx, status) // BEFORE a worker fetches anything into such a database
 	}))
 }
 

@@ -49,6 +49,7 @@ type gate struct {
 	output        func(*box) string // at each look
 	wait          entrance.Wait
 	isAskedToOpen bool
+	drainedAt     time.Time
 
 	paths        []string
 	sealed       map[string]directory
@@ -56,7 +57,11 @@ type gate struct {
 	sealedAt     [roles]int // acknowledged
 }
 
-func (n *node) DrainEntrance(context.Context) error { return n.call() }
+func (n *node) DrainEntrance(context.Context) error {
+	n.drainedAt = n.now
+	return n.call()
+}
+
 func (n *node) CloseEntrance(context.Context) error { return n.change(func() { n.isClosed = true }) }
 func (n *node) OpenEntrance(context.Context) error {
 	return n.change(func() { n.isClosed, n.isHalted = false, false })

@@ -128,8 +128,17 @@ type Rest struct {
 	Since time.Time // the time of a Sample that has followed the last probe
 	// IsSilent says that some new container has neither a port nor a health check. Then any sign of work counts.
 	IsSilent bool
-	// WasBusy says that the old version kept working hard too.
+	// WasBusy says that the old version kept working hard too, even without clients.
 	WasBusy bool
+	// PrecedesWorkers says that a further Rest follows, which judges the same services.
+	PrecedesWorkers bool
+}
+
+func (r Rest) quietTime() time.Duration {
+	if r.PrecedesWorkers && !r.IsSilent {
+		return quietTime / 2
+	}
+	return quietTime
 }
 
 func (r Rest) quietSince() time.Time {
@@ -141,13 +150,13 @@ func (r Rest) quietSince() time.Time {
 
 // IsDue reports whether it is time for the next Sample.
 func (r Rest) IsDue(now time.Time) bool {
-	return now.Sub(r.SampledAt()) >= time.Second || now.Sub(r.quietSince()) >= quietTime
+	return now.Sub(r.SampledAt()) >= time.Second || now.Sub(r.quietSince()) >= r.quietTime()
 }
 
 // HasEnded reports whether to stop waiting, and if so, whether the application is still busy.
 func (r Rest) HasEnded() (hasEnded, isBusy bool) {
 	now := r.SampledAt()
-	if now.Sub(r.quietSince()) >= quietTime {
+	if now.Sub(r.quietSince()) >= r.quietTime() {
 		return true, false
 	}
 	patience := min(busyPatience, r.Timeout)

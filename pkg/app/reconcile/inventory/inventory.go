@@ -91,7 +91,7 @@ func List(ctx context.Context, boxd client.APIClient, root string, r project.Inv
 	outside := make([][]project.Stored, len(detailed))
 	for i, f := range detailed {
 		walks.Go(func() error {
-			inContainers, err := s.containerData(ctx, boxd, f.Local)
+			inContainers, err := s.containerData(ctx, boxd, f.Local, quickWalk)
 			outside[i] = slices.Concat(systemPlaces(f), inContainers, s.unmanaged(f))
 			return err
 		})

@@ -6,6 +6,7 @@ import (
 	"os"
 	"slices"
 	"strconv"
+	"time"
 
 	"github.com/containerd/errdefs"
 	"github.com/docker/compose/v5/pkg/api"
@@ -89,7 +90,7 @@ func isOfKernel(source string) bool {
 }
 
 // containerData returns what the services of one group seem to keep in their containers. Replicas are added up.
-func (s *survey) containerData(ctx context.Context, boxd client.APIClient, l projectdir.Local) (all []project.Stored, err error) {
+func (s *survey) containerData(ctx context.Context, boxd client.APIClient, l projectdir.Local, limit time.Duration) (all []project.Stored, err error) {
 	for _, c := range s.containers {
 		if c.Labels[project.GroupLabel] != l.Group || c.Labels[api.OneoffLabel] == "True" {
 			continue
@@ -103,7 +104,7 @@ func (s *survey) containerData(ctx context.Context, boxd client.APIClient, l pro
 		}
 		mounts := lists.Map(found.Container.Mounts, func(m container.MountPoint) spec.MountedPlace { return spec.MountedPlace{Target: m.Destination} })
 		service := c.Labels[condition.ServiceLabel]
-		paths, isPartial := findUnmounted(ctx, containerfs.Of(found.Container, mounts), mounts, disposableOf(l, service)...)
+		paths, isPartial := findUnmounted(ctx, limit, containerfs.Of(found.Container, mounts), mounts, disposableOf(l, service)...)
 		for _, u := range paths {
 			name := observe.Redact(l, describeUnmounted(u.path)) + " in the container of " + service
 			at := slices.IndexFunc(all, func(other project.Stored) bool { return other.Name == name })
@@ -126,7 +127,7 @@ func InContainers(ctx context.Context, boxd client.APIClient, l projectdir.Local
 	}
 	isOfAnother := func(c container.Summary) bool { return !slices.Contains(services, c.Labels[condition.ServiceLabel]) }
 	s := survey{containers: slices.DeleteFunc(list.Items, isOfAnother)}
-	all, err := s.containerData(ctx, boxd, l)
+	all, err := s.containerData(ctx, boxd, l, thoroughWalk)
 	if err != nil {
 		return nil, err
 	}

@@ -52,9 +52,9 @@ func (s Strays) Keep(ctx context.Context, l projectdir.Local, inspected containe
 	}
 	hasFiles := false
 	files.Walk(ctx, isAtTarget, func(name string, _ fs.FileInfo) { hasFiles = hasFiles || isAtTarget(name) })
-	found, isPartial := findUnmounted(ctx, files, s.container.Mounts, disposableOf(l, s.container.Service)...)
+	found, isPartial := findUnmounted(ctx, thoroughWalk, files, s.container.Mounts, disposableOf(l, s.container.Service)...)
 	counts := func(u unmounted) bool { return u.isCertain || s.isThorough || s.hasEmptyPlace }
-	hasData := slices.ContainsFunc(found, counts) || isPartial && s.hasEmptyPlace
+	hasData := slices.ContainsFunc(found, counts) || isPartial
 	if !hasFiles && !hasData {
 		return "", nil
 	}

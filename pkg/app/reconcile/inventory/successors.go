@@ -43,16 +43,31 @@ func MarkDiscards(ctx context.Context, boxd client.ContainerAPIClient, f *state.
 			for _, target := range fills {
 				p.Steps[i].Text += "; its files at " + target + " are copied into the new mount"
 			}
-			found, _ := findUnmounted(ctx, files, c.Mounts, slices.Concat(s.Disposable, fills)...)
-			for _, u := range found {
-				if u.isCertain {
-					planned.Step.Discards = lists.AppendNew(planned.Step.Discards, describeUnmounted(u.path))
-				}
-			}
-			slices.Sort(planned.Step.Discards) // the order by size would differ between two plans
+			all := slices.Concat(planned.Step.Discards, discardsOf(ctx, files, c, s, fills))
+			planned.Step.Discards = slices.Compact(slices.Sorted(slices.Values(all))) // the order by size would differ between two plans
 		}
 	}
 	return nil
+}
+
+// discardsOf describes the data in no mount that the successor of a container will lack. In doubt there is some.
+func discardsOf(ctx context.Context, files containerfs.FS, c *state.Container, next spec.Service, fills []string) (all []string) {
+	found, isPartial := findUnmounted(ctx, thoroughWalk, files, c.Mounts, slices.Concat(next.Disposable, fills)...)
+	for _, u := range found {
+		if u.isCertain {
+			all = append(all, describeUnmounted(u.path))
+		}
+	}
+	if isPartial && len(all) == 0 {
+		return []string{"files that are too many to look at"}
+	}
+	for _, m := range next.Mounts {
+		isLeftOut := isBelowAny(fills, m.Target) && !slices.Contains(fills, m.Target) // by the fill of the mount around it
+		if isLeftOut && mayHaveData(m.Target) && !isBelowAny(next.Disposable, m.Target) && hasFiles(ctx, files, m.Target) {
+			all = append(all, m.Target)
+		}
+	}
+	return all
 }
 
 // outgoing returns the containers that a service which stays loses by a plan, also those of its application's former name.
@@ -97,7 +112,8 @@ func Fill(ctx context.Context, l projectdir.Local, c *state.Container, from stat
 	return filled, nil
 }
 
-// NewDatabase returns the path of a database that a container has in no mount, and that its predecessor did not have, or "".
+// NewDatabase returns the path of a database that a container has in no mount or in a new anonymous volume, and that its
+// predecessor did not have, or "".
 func NewDatabase(ctx context.Context, boxd client.ContainerAPIClient, l projectdir.Local, c *state.Container, from state.Succession) (found string, err error) {
 	files, err := filesOf(ctx, boxd, c)
 	if err != nil {
@@ -105,10 +121,18 @@ func NewDatabase(ctx context.Context, boxd client.ContainerAPIClient, l projectd
 	}
 	kept := containerfs.OfDir(straysPath(l, c.Service, from.Container))
 	targets := lists.Map(c.Mounts, func(m spec.MountedPlace) string { return m.Target })
+	var newVolumes []string
+	for _, m := range c.Mounts {
+		if m.IsAnonymous() && slices.Contains(from.NewVolumes, m.Target) {
+			newVolumes = append(newVolumes, files.Resolve(m.Target))
+		}
+	}
+	ctx, cancel := context.WithTimeout(ctx, quickWalk) // the next check looks again
+	defer cancel()
 	walkData(ctx, files, targets, disposableOf(l, c.Service), func(name string, _ fs.FileInfo) {
 		if found == "" && isDatabase(files, name) && kept.Stat(name) == nil {
 			found = describeUnmounted(name)
 		}
-	})
+	}, newVolumes...)
 	return found, nil
 }

@@ -12,6 +12,7 @@ import (
 	"github.com/moby/moby/client"
 	"github.com/stretchr/testify/require"
 
+	"github.com/corebox-os/corebox/pkg/app/backup/containerfs"
 	"github.com/corebox-os/corebox/pkg/app/reconcile/decide"
 	"github.com/corebox-os/corebox/pkg/app/reconcile/spec"
 	"github.com/corebox-os/corebox/pkg/app/reconcile/state"
@@ -68,6 +69,43 @@ func TestAPreviewNamesTheDataThatGoesWithAContainer(t *testing.T) {
 		require.Equal(t, []string{"/app/shop.db", "/app/uploads"}, p.Steps[0].Step.Discards)
 		require.Equal(t, "; its files at /srv/files are copied into the new mount", p.Steps[0].Text)
 	}
+}
+
+func TestAContainerThatWasNotSeenInFullMayHaveData(t *testing.T) {
+	l := newLayers(t)
+	l.write("rows", "/app/shop.db")
+	outOfTime, cancel := context.WithCancel(t.Context())
+	cancel()
+	discards := discardsOf(outOfTime, containerfs.OfDir(l.own), &state.Container{}, spec.Service{Service: &project.Service{}}, nil)
+	require.Equal(t, []string{"files that are too many to look at"}, discards)
+}
+
+func TestAFillDoesNotCoverAMountInsideIt(t *testing.T) {
+	l := newLayers(t)
+	l.write("rows", "/app/data/shop.db", "/app/data/shared/photo", "/app/data/cache/page")
+	next := spec.Service{Service: &project.Service{}}
+	for _, target := range []string{"/app/data", "/app/data/shared", "/app/data/cache", "/app/data/unused"} {
+		next.Mounts = append(next.Mounts, spec.Mount{Target: target})
+	}
+	require.Equal(t, []string{"/app/data/shared"}, discardsOf(t.Context(), containerfs.OfDir(l.own), &state.Container{}, next, []string{"/app/data"}))
+}
+
+func TestADatabaseInANewAnonymousVolumeIsBesideTheData(t *testing.T) {
+	n, l, volume, name := newNode(t), newLayers(t), t.TempDir(), strings.Repeat("a", 64)
+	layers{t: t, own: volume}.write("rows", "/shop.db")
+	find := func(mounted string, newVolumes ...string) string {
+		c := &state.Container{Service: "db", Mounts: []spec.MountedPlace{{Target: "/config", Volume: mounted, Path: volume}}}
+		found, err := NewDatabase(t.Context(), inspector{layers: l}, n.l, c, state.Succession{NewVolumes: newVolumes})
+		require.NoError(t, err)
+		return found
+	}
+	require.Equal(t, "/config/shop.db", find(name, "/config"))
+	require.Empty(t, find(name), "it has inherited that volume")
+	require.Empty(t, find("shop_config", "/config"), "it has inherited a named volume")
+
+	require.NoError(t, os.Mkdir(l.image+"/config", 0o700))
+	require.NoError(t, os.Link(volume+"/shop.db", l.image+"/config/shop.db"))
+	require.Empty(t, find(name, "/config"), "the engine has copied it from the image")
 }
 
 func TestANewMountGetsACopyOfTheFilesThatItHides(t *testing.T) {

@@ -22,8 +22,9 @@ import (
 // the files in a directory whose name says so, and any other directory that has become large.
 
 const (
-	// walkTime bounds the look at one container, so that a status stays quick.
-	walkTime = time.Second
+	// quickWalk bounds the look at one container for a status, and thoroughWalk the look at a container that goes.
+	quickWalk    = time.Second
+	thoroughWalk = 5 * time.Second
 	// minBulk is the least that counts in a directory whose name says nothing.
 	minBulk = 1 << 20
 	// maxUnmounted is how many paths of one container are named.
@@ -35,12 +36,17 @@ const (
 const (
 	dataDirs = "attachments backup backups data database databases db documents files media storage upload uploads userdata"
 	// scratchDirs count at any depth, also with a dot before them. Any name that begins or ends with "cache" counts too.
-	scratchDirs = "__pycache__ build cargo compiled dist framework gradle log logs m2 next node_modules npm nuxt run sessions site-packages " +
+	scratchDirs = "__pycache__ cargo compiled framework gradle log logs m2 next node_modules npm nssdb nuxt run sessions site-packages " +
 		"temp tmp vendor venv yarn"
-	softwareDirs = "/bin /etc /lib /lib64 /sbin /usr/bin /usr/include /usr/lib /usr/libexec /usr/local/bin /usr/local/etc /usr/local/lib /usr/sbin " +
+	// mixedDirs count at any depth too. They mostly have generated files, so only an SQLite database counts there, as in /etc.
+	mixedDirs    = "build dist"
+	softwareDirs = "/bin /lib /lib64 /sbin /usr/bin /usr/include /usr/lib /usr/libexec /usr/local/bin /usr/local/etc /usr/local/lib /usr/sbin " +
 		"/usr/share/fonts /usr/share/doc /usr/share/locale /usr/share/man /usr/share/mime /var/backups /var/lock /var/spool/cron " +
 		"/var/lib/apk /var/lib/apt /var/lib/dbus /var/lib/dnf /var/lib/dpkg /var/lib/logrotate /var/lib/nginx /var/lib/pam /var/lib/php " +
-		"/var/lib/rpm /var/lib/sudo /var/lib/systemd /var/lib/ucf"
+		"/var/lib/rpm /var/lib/sudo /var/lib/systemd /var/lib/ucf " +
+		"/var/lib/apache2 /var/lib/clamav /var/lib/haproxy /var/lib/postfix /var/lib/unbound /var/lib/varnish"
+	// scratchFiles are what Caddy writes to its directory for data at each start.
+	scratchFiles = "instance.uuid last_clean.json"
 	scratchTypes = ".cache .lck .lock .log .out .pid .pyc .so .sock .temp .tmp"
 	// schemas are what Rails writes anew after each migration. Those of further databases have a prefix.
 	schemas       = "schema.rb structure.sql schema_cache.yml"
@@ -59,10 +65,12 @@ type unmounted struct {
 }
 
 // findUnmounted returns the largest data first. It takes the container's mounts, and the paths that do not count.
-func findUnmounted(ctx context.Context, files containerfs.FS, mounts []spec.MountedPlace, ignored ...string) (found []unmounted, isPartial bool) {
+func findUnmounted(ctx context.Context, limit time.Duration, files containerfs.FS, mounts []spec.MountedPlace, ignored ...string) (found []unmounted, isPartial bool) {
+	ctx, cancel := context.WithTimeout(ctx, limit)
+	defer cancel()
 	targets := lists.Map(mounts, func(m spec.MountedPlace) string { return files.Resolve(m.Target) })
 	byPath := map[string]unmounted{}
-	isPartial = walkData(ctx, files, targets, ignored, func(name string, info fs.FileInfo) {
+	walkData(ctx, files, targets, ignored, func(name string, info fs.FileInfo) {
 		one := unmounted{path: dataDirOf(name), isCertain: true}
 		if one.path == "" && (isBesideMount(name, targets) || isDatabase(files, name)) {
 			one.path = name
@@ -73,23 +81,27 @@ func findUnmounted(ctx context.Context, files containerfs.FS, mounts []spec.Moun
 		one.bytes = byPath[one.path].bytes + uint64(info.Size())
 		byPath[one.path] = one
 	})
+	isPartial = ctx.Err() != nil
 	found = slices.DeleteFunc(slices.Collect(maps.Values(byPath)), func(u unmounted) bool { return !u.isCertain && u.bytes < minBulk })
 	slices.SortFunc(found, func(a, b unmounted) int { return cmp.Or(cmp.Compare(b.bytes, a.bytes), cmp.Compare(a.path, b.path)) })
 	return summarize(found), isPartial
 }
 
-// walkData visits the files in a container's own layer that may be data, for at most walkTime.
-func walkData(ctx context.Context, files containerfs.FS, targets, ignored []string, visit func(string, fs.FileInfo)) (isPartial bool) {
-	ctx, cancel := context.WithTimeout(ctx, walkTime)
-	defer cancel()
+// walkData visits the files that may be data in a container's own layer, and in the mounts at the targets in also.
+func walkData(ctx context.Context, files containerfs.FS, targets, ignored []string, visit func(string, fs.FileInfo), also ...string) {
 	ignored = lists.Map(ignored, files.Resolve)
 	enters := func(dir string) bool { return mayHaveData(dir) && !isBelowAny(ignored, dir) }
 	files.Walk(ctx, enters, func(name string, info fs.FileInfo) {
-		if mayBeData(name, info, targets) && !isBelowAny(ignored, name) {
+		isGenerated := isInMixedDir(name) && !isSQLite(files, name)
+		if mayBeData(name, info, targets) && !isGenerated && !isBelowAny(ignored, name) {
 			visit(name, info)
 		}
-	})
-	return ctx.Err() != nil
+	}, lists.Filter(also, enters)...)
+}
+
+func isInMixedDir(name string) bool {
+	isMixed := func(dir string) bool { return isOneOf(mixedDirs, dir) }
+	return spec.IsBelow("/etc", name) || slices.ContainsFunc(strings.Split(path.Dir(name), "/"), isMixed)
 }
 
 func isBelowAny(dirs []string, name string) bool {
@@ -125,7 +137,7 @@ func mayBeData(name string, info fs.FileInfo, targets []string) bool {
 	isSchema := slices.ContainsFunc(strings.Fields(schemas), func(schema string) bool { return strings.HasSuffix("_"+base, "_"+schema) })
 	database := name[:max(0, strings.LastIndex(name, "-"))]
 	isJournal := slices.Contains(dbfile.Companions(database), name) && (slices.Contains(targets, database) || isOneOf(databaseTypes, path.Ext(database)))
-	return info.Size() > 0 && !isScratch && !isSchema && !isJournal
+	return info.Size() > 0 && !isScratch && !isOneOf(scratchFiles, base) && !isSchema && !isJournal
 }
 
 // dataDirOf returns the outermost directory above a file whose name says that it is for data, or "".
@@ -148,9 +160,10 @@ func isBesideMount(name string, targets []string) bool {
 }
 
 func isDatabase(files containerfs.FS, name string) bool {
-	if isOneOf(databaseTypes, path.Ext(name)) || isOneOf(serverFiles, path.Base(name)) {
-		return true
-	}
+	return isOneOf(databaseTypes, path.Ext(name)) || isOneOf(serverFiles, path.Base(name)) || isSQLite(files, name)
+}
+
+func isSQLite(files containerfs.FS, name string) bool {
 	file, err := files.Open(name)
 	if err != nil {
 		return false

@@ -6,6 +6,7 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/moby/moby/api/types/container"
 	"github.com/moby/moby/api/types/storage"
@@ -34,7 +35,7 @@ func (l layers) write(content string, names ...string) {
 func (l layers) unmounted() (paths []string) {
 	c := container.InspectResponse{GraphDriver: &storage.DriverData{Data: map[string]string{"UpperDir": l.own, "LowerDir": l.image}}}
 	mounts := []spec.MountedPlace{{Target: "/app/shop.store"}, {Target: "/app/facts.duckdb"}, {Target: "/mounted/data"}}
-	found, _ := findUnmounted(l.t.Context(), containerfs.Of(c, mounts), mounts)
+	found, _ := findUnmounted(l.t.Context(), time.Hour, containerfs.Of(c, mounts), mounts)
 	for _, u := range found {
 		paths = append(paths, u.path)
 	}
@@ -51,6 +52,9 @@ func TestWhatLooksLikeDataInAContainerIsNamed(t *testing.T) {
 		{"/home/app/.config/state", sqliteMagic, "/home/app/.config/state"},
 		{"/app/facts.duckdb.wal", "rows", "/app/facts.duckdb.wal"},
 		{"/usr/src/app/scans/1.pdf", large, "/usr/src/app"},
+		{"/etc/linkding/data/db.sqlite3", sqliteMagic, "/etc/linkding/data"},
+		{"/app/dist/shop.db", sqliteMagic, "/app/dist/shop.db"},
+		{"/data/caddy/certificates/shop.test.key", "key", "/data"},
 		{"/dump.bin", large, "/dump.bin"},
 	} {
 		l := newLayers(t)
@@ -64,6 +68,8 @@ func TestCachesLogsAndSoftwareAreNoData(t *testing.T) {
 	l.write(strings.Repeat("x", minBulk), "/tmp/a.db", "/var/log/app", "/var/cache/nginx/data/1", "/root/.cache/data/model", "/app/logs/today", "/app/error.log.1",
 		"/app/data/server.log", "/app/storage/framework/views/1.php", "/app/node_modules/a/data/b", "/usr/lib/locale/archive", "/var/lib/apt/lists/main",
 		"/app/cache.db", "/app/shop.store-wal", "/app/shop.store-shm", "/mounted/data/hidden", "/app/a.pyc")
+	l.write(strings.Repeat("x", minBulk), "/etc/postfix/aliases.db", "/app/dist/data/all.js", "/var/lib/varnish/_.vsm_mgt/_.index")
+	l.write("small", "/data/caddy/instance.uuid", "/data/caddy/last_clean.json", "/root/.pki/nssdb/cert9.db")
 	l.write("tables", "/usr/src/redmine/db/schema.rb", "/rails/db/queue_schema.rb", "/rails/db/structure.sql")
 	l.write("small", "/app/settings.json", "/root/.ash_history", "/etc/nginx/conf.d/default.conf", "/app/data/server.pid")
 	l.write("", "/app/uploads/.keep", "/app/shop.store")

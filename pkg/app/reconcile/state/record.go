@@ -209,8 +209,10 @@ type Succession struct {
 	Container string `json:"container"` // the ID of the old container
 	// Fills are the targets of the new, empty mounts that have yet to get the old container's files at those paths.
 	Fills []string `json:"fills,omitempty"`
-	// IsUpgrade says that the service gets another image on its data, or gets that data at another path.
+	// IsUpgrade says that the service gets another image or other settings on its data, and so may look for it at another path.
 	IsUpgrade bool `json:"isUpgrade,omitempty"`
+	// NewVolumes are the targets that may get their first anonymous volume. An image declares one where it looks for its data.
+	NewVolumes []string `json:"newVolumes,omitempty"`
 }
 
 // A Donor is a container of `docker compose up` that a trial replaces, and that its revert brings back.

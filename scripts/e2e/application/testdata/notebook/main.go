@@ -2,8 +2,8 @@
 // GET /mail lists what the worker has stored, and GET /journal what this container has. Each response begins with the image's VERSION.
 //
 // A version migrates the data before it listens. MIGRATION says how: "good", "slow", or one of those that first destroy
-// records: "crash", "late", "hang", "busy" and "broken". A busy version listens at once, and fails after hard work on the data.
-// A broken version fails its page, and still acknowledges writes.
+// records: "crash", "late", "hang", "busy", "astray" and "broken". A busy version listens at once, and fails after hard work on the data.
+// A broken version fails its page, and still acknowledges writes. A version that goes astray works, and begins a database in its container.
 //
 //	notebook               serves the data in /data or, with STORAGE=remote, that of the service db
 //	notebook database      is that service
@@ -109,6 +109,10 @@ func migrate() {
 		os.Exit(1)
 	case "hang":
 		time.Sleep(time.Hour)
+	case "astray":
+		writeFile("/notes.sqlite", os.O_TRUNC, version)
+		write(schema, os.O_TRUNC, version)
+		return
 	case "busy":
 		go func() {
 			for end := time.Now().Add(8 * time.Second); time.Now().Before(end); time.Sleep(500 * time.Millisecond) {
