@@ -69,7 +69,7 @@ func TestCachesLogsAndSoftwareAreNoData(t *testing.T) {
 		"/app/data/server.log", "/app/storage/framework/views/1.php", "/app/node_modules/a/data/b", "/usr/lib/locale/archive", "/var/lib/apt/lists/main",
 		"/app/cache.db", "/app/shop.store-wal", "/app/shop.store-shm", "/mounted/data/hidden", "/app/a.pyc")
 	l.write(strings.Repeat("x", minBulk), "/etc/postfix/aliases.db", "/app/dist/data/all.js", "/var/lib/varnish/_.vsm_mgt/_.index")
-	l.write("small", "/data/caddy/instance.uuid", "/data/caddy/last_clean.json", "/root/.pki/nssdb/cert9.db")
+	l.write("small", "/app/data/caddy/instance.uuid", "/app/data/caddy/last_clean.json", "/root/.pki/nssdb/cert9.db")
 	l.write("tables", "/usr/src/redmine/db/schema.rb", "/rails/db/queue_schema.rb", "/rails/db/structure.sql")
 	l.write("small", "/app/settings.json", "/root/.ash_history", "/etc/nginx/conf.d/default.conf", "/app/data/server.pid")
 	l.write("", "/app/uploads/.keep", "/app/shop.store")
