@@ -159,7 +159,7 @@ func obstacleOfService(f Facts, i Intent, s Service) string {
 	case f.Replication[s.Name].Archives:
 		return "archives its WAL, and the archive would keep that of the failed version"
 	case existed && len(now.Data)+len(wanted.Data) > 0 && !keepsPlaces:
-		return "does not keep the same volumes; change those in a deploy of their own"
+		return "does not keep the same volumes"
 	case i.Overrides.Of(s.Name) != project.Consent{}:
 		return "has an option for its data in this command"
 	case variable != "":
