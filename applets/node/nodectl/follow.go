@@ -95,10 +95,14 @@ func (g groupVerbs) follow(ctx *ucli.Context) error {
 }
 
 func (g groupVerbs) endFollowing(ctx *ucli.Context, store *clientv3.Client, s following.Snapshot) error {
-	if err := s.End(events.With(ctx.Context, events.Event{Target: "repository"}), store); err != nil {
+	effects, err := s.End(events.With(ctx.Context, events.Event{Target: "repository"}), store)
+	if err != nil {
 		return err
 	}
 	g.Sayf("the cluster no longer follows %s; its groups stay as they are", s.Settings.URL)
+	for _, line := range effects {
+		g.Sayf("%s", line)
+	}
 	return nil
 }
 

@@ -6,12 +6,16 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"strings"
+	"time"
 
 	clientv3 "go.etcd.io/etcd/client/v3"
 
+	"github.com/corebox-os/corebox/pkg/cluster/events"
 	"github.com/corebox-os/corebox/pkg/cluster/keyspace"
 	"github.com/corebox-os/corebox/pkg/cluster/secret"
 	"github.com/corebox-os/corebox/pkg/control/keys"
+	"github.com/corebox-os/corebox/pkg/control/upgrades"
 	"github.com/corebox-os/corebox/pkg/model/gitsource"
 	"github.com/corebox-os/corebox/pkg/model/layout"
 )
@@ -79,8 +83,8 @@ func ReadCopy(ctx context.Context, store clientv3.KV, isRehearsal bool, options 
 }
 
 // commit requires that the settings are those of the snapshot.
-func (s Snapshot) commit(ctx context.Context, store clientv3.KV, writes ...keyspace.Write) error {
-	err := keyspace.Commit(ctx, store, []keyspace.Condition{Settings.Unchanged(s.settingsAt)}, writes...)
+func (s Snapshot) commit(ctx context.Context, store clientv3.KV, conditions []keyspace.Condition, writes ...keyspace.Write) error {
+	err := keyspace.Commit(ctx, store, append(conditions, Settings.Unchanged(s.settingsAt)), writes...)
 	if errors.Is(err, keyspace.ErrConflict) {
 		return ErrChanged
 	}
@@ -92,12 +96,23 @@ func (s Snapshot) commit(ctx context.Context, store clientv3.KV, writes ...keysp
 
 // SetSettings replaces those of the snapshot.
 func (s Snapshot) SetSettings(ctx context.Context, store clientv3.KV, next gitsource.Settings) error {
-	return s.commit(ctx, store, Settings.Put(next))
+	return s.commit(ctx, store, nil, Settings.Put(next))
 }
 
 // End deletes the settings and the state. From then on, no replica stores a revision for a commit.
-func (s Snapshot) End(ctx context.Context, store clientv3.KV) error {
-	return s.commit(ctx, store, Settings.Delete(), keys.FollowState.Delete(), Details.Delete(), Dossiers.Delete())
+// The repository's version of the OS ends with them, because no commit could name another. effects says what follows from that.
+func (s Snapshot) End(ctx context.Context, store clientv3.KV) (effects []string, err error) {
+	state, err := upgrades.Read(ctx, store)
+	if err != nil {
+		return nil, err
+	}
+	writes := []keyspace.Write{Settings.Delete(), keys.FollowState.Delete(), Details.Delete(), Dossiers.Delete()}
+	if state.Orders.Declared.IsFollowed {
+		next := state.Declaring(upgrades.Declaration{}, nil, "", time.Now().UTC())
+		writes, effects = append(writes, upgrades.OrdersKey.Put(next)), upgrades.Effects(state.Orders, next)
+	}
+	ctx = events.With(ctx, events.Event{Detail: strings.Join(effects, "; ")})
+	return effects, s.commit(ctx, store, []keyspace.Condition{upgrades.OrdersKey.Unchanged(state.Revision)}, writes...)
 }
 
 // Restore stores what a lost cluster has followed, unless this one follows something already.
@@ -112,7 +127,7 @@ func Restore(ctx context.Context, store clientv3.KV, saved gitsource.Record) err
 	for name := range saved.State.Attempt.Variables { // a restored secret has a new version, which must not begin another attempt
 		saved.State.Attempt.Variables[name] = secrets[name]
 	}
-	err = Snapshot{}.commit(ctx, store, Settings.Put(saved.Settings), keys.FollowState.Put(saved.State))
+	err = Snapshot{}.commit(ctx, store, nil, Settings.Put(saved.Settings), keys.FollowState.Put(saved.State))
 	if errors.Is(err, ErrChanged) {
 		return nil
 	}

@@ -13,6 +13,8 @@ import (
 
 // This file words the events of upgrades. Each node adds one of its own when it gets a release.
 
+const waitsDetail = "it waits until a commit names it"
+
 func (o Order) event(verb Verb, result events.Result, detail string) events.Event {
 	if o.Commit != "" {
 		detail = strings.TrimSuffix("commit "+o.Commit[:min(len(o.Commit), 12)]+"; "+detail, "; ")
@@ -20,9 +22,14 @@ func (o Order) event(verb Verb, result events.Result, detail string) events.Even
 	return events.Event{Verb: string(verb), Target: "release/" + o.Version(), Result: result, Detail: detail}
 }
 
+// typed returns options as they are on a command line.
+func typed(options map[string]string) []string {
+	return lists.Map(slices.Sorted(maps.Keys(options)), func(name string) string { return "--" + name + "=" + options[name] })
+}
+
 // event describes a request that has led to some orders.
 func (r Request) event(c Caller, next Orders) events.Event {
-	options := lists.Map(slices.Sorted(maps.Keys(r.Options)), func(name string) string { return "--" + name + "=" + r.Options[name] })
+	options := typed(r.Options)
 	if r.Terms.Retry {
 		options = append(options, "--retry")
 	}
@@ -32,7 +39,11 @@ func (r Request) event(c Caller, next Orders) events.Event {
 	e := events.Event{Verb: "upgrade --" + string(r.Verb), Target: "upgrades", Result: events.OK, Detail: strings.Join(options, " ")}
 	switch r.Verb {
 	case HandOver:
-		e = next.Upgrades[Release].event(HandOver, events.Started, e.Detail)
+		order := next.OrderOf(r.Images)
+		if !next.Declared.Admits(order.Version()) {
+			e.Detail = strings.TrimPrefix(e.Detail+"; "+waitsDetail, "; ")
+		}
+		e = order.event(HandOver, events.Started, e.Detail)
 	case Adjust:
 		e.Verb = string(HandOver)
 	case RollBack:
@@ -51,13 +62,28 @@ func (r Request) event(c Caller, next Orders) events.Event {
 
 // isRepetition reports whether a request has handed over the same release on the same terms, which is no event.
 func (r Request) isRepetition(before, after Orders) bool {
-	old, now := before.Upgrades[Release], after.Upgrades[Release]
+	old, now := before.OrderOf(r.Images), after.OrderOf(r.Images)
 	isSameRollout := old.Attempt == now.Attempt && old.Time.Equal(now.Time) // other nodes would have changed the time
 	hasSameTerms := old.Now == now.Now && old.Force == now.Force && old.Timeout == now.Timeout && old.Commit == now.Commit && old.Signer == now.Signer
 	return r.Verb == HandOver && isSameRollout && hasSameTerms && before.Strategy.Equal(after.Strategy)
 }
 
-// EventOf describes a step of the driver that begins a batch or a soak, or ends a rollout.
+// Effects says in a sentence each what a declaration does that has led from some orders to others.
+func Effects(before, after Orders) []string {
+	lines := []string{cmp.Or(after.Declared.String(), "releases need no commit any more")}
+	for _, name := range slices.Sorted(maps.Keys(after.Upgrades)) {
+		switch order := after.Upgrades[name]; {
+		case order.Attempt == before.Upgrades[name].Attempt:
+		case order.GoesBack:
+			lines = append(lines, "the cluster takes "+order.Version()+" back")
+		default:
+			lines = append(lines, "the cluster rolls out "+order.Version())
+		}
+	}
+	return lines
+}
+
+// EventOf describes a step of the driver that begins a batch or a soak, ends a rollout, or lets a channel's version wait.
 func EventOf(before, after State) (events.Event, bool) {
 	for _, name := range slices.Sorted(maps.Keys(after.Orders.Upgrades)) {
 		old, now := before.CourseOf(name), after.CourseOf(name)
@@ -74,6 +100,9 @@ func EventOf(before, after State) (events.Event, bool) {
 			return order.event(HandOver, events.OK, status.Summary), true
 		}
 		return order.event(HandOver, events.Started, status.Summary), true
+	}
+	if version := after.WaitingVersion(); version != "" && before.Orders.WaitingSince.IsZero() {
+		return Order{Images: []Image{{Version: version}}}.event(HandOver, events.Started, waitsDetail), true
 	}
 	return events.Event{}, false
 }

@@ -33,7 +33,13 @@ type Orders struct {
 	Strategy rollout.Strategy `json:"strategy"` // an operator's, which later releases inherit
 	IsPaused bool             `json:"paused,omitempty"`
 	Upgrades map[string]Order `json:"upgrades,omitempty"` // by name
-	Unknown  codec.Unknown    `json:",embed"`
+
+	Declared Declaration `json:"declared,omitzero"`
+	// Waiting is the last release that was handed over and is not admitted. It is apart from Upgrades, so no driver acts on it.
+	Waiting Order `json:"waiting,omitzero"`
+	// WaitingSince is when the first of the releases began to wait that have done so without a break.
+	WaitingSince time.Time     `json:"waitingSince,omitzero"`
+	Unknown      codec.Unknown `json:",embed"`
 }
 
 // An Order asks for the rollout of one release.
@@ -44,12 +50,14 @@ type Order struct {
 	Strategy rollout.Strategy `json:"strategy"`
 	Terms
 	// Canaries are those that a retry takes over from the attempt before it. They have to pass before any other node begins.
-	Canaries []string      `json:"canaries,omitempty"`
-	GoesBack bool          `json:"rollback,omitempty"`
-	Author   string        `json:"author,omitempty"`
-	Time     time.Time     `json:"time"`
-	Signer   string        `json:"signer,omitempty"` // the ID of the credentials that have vouched for the bundles
-	Unknown  codec.Unknown `json:",embed"`
+	Canaries []string `json:"canaries,omitempty"`
+	GoesBack bool     `json:"rollback,omitempty"`
+	// IsDeclared says that a commit has ordered the rollback, so a node goes back only to a version that is admitted.
+	IsDeclared bool          `json:"declared,omitempty"`
+	Author     string        `json:"author,omitempty"`
+	Time       time.Time     `json:"time"`
+	Signer     string        `json:"signer,omitempty"` // the ID of the credentials that have vouched for the bundles
+	Unknown    codec.Unknown `json:",embed"`
 }
 
 // Terms are the options of one command, which the next command does not inherit.
@@ -86,13 +94,13 @@ type Bundle struct {
 
 // OrdersReboots reports whether the nodes that follow a channel wait for their turns. With the default strategy the reboot lock is enough.
 func (o Orders) OrdersReboots() bool {
-	return o.IsPaused || !o.Strategy.Equal(rollout.Strategy{Parallel: o.Strategy.Parallel})
+	return o.IsPaused || o.Declared.Version != "" || !o.Strategy.Equal(rollout.Strategy{Parallel: o.Strategy.Parallel})
 }
 
-// Lasting returns what outlives the cluster's nodes and their releases: the strategy without its holds, and a pause.
+// Lasting returns what outlives the cluster's nodes and their releases: the strategy without its holds, a pause, and the declaration.
 func (o Orders) Lasting() Orders {
 	o.Strategy.Hold = nil
-	return Orders{Strategy: o.Strategy, IsPaused: o.IsPaused}
+	return Orders{Strategy: o.Strategy, IsPaused: o.IsPaused, Declared: o.Declared}
 }
 
 // Selects reports whether a node is among those that the command has chosen.

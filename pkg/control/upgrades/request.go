@@ -99,7 +99,7 @@ func (s State) After(r Request, c Caller, nodes []registry.Entry, now time.Time)
 	}
 	switch r.Verb {
 	case HandOver:
-		next.Upgrades[Release], err = s.handOver(r, c, next.Strategy, now)
+		err = s.receive(&next, r, c, options, now)
 	case Adjust:
 	case Pause:
 		next.IsPaused = true
@@ -110,7 +110,7 @@ func (s State) After(r Request, c Caller, nodes []registry.Entry, now time.Time)
 	default:
 		err = fmt.Errorf("cannot %.40q an upgrade", r.Verb)
 	}
-	return next, cmp.Or(err, checkStrategy(next.Strategy))
+	return s.with(next, now), cmp.Or(err, checkStrategy(next.Strategy))
 }
 
 func (r Request) options(nodes []registry.Entry) (o project.Options, err error) {
@@ -152,7 +152,8 @@ func (s State) handOver(r Request, c Caller, strategy rollout.Strategy, now time
 	next := Order{Attempt: s.Orders.Serial + 1, Images: r.Images, Strategy: strategy, Terms: r.Terms, Author: c.Name, Signer: c.ID, Time: now}
 	isSame, hasBundles := last.IsOf(r.Images), len(next.Bundles()) > 0
 	wasGivenUp := last.GoesBack || course.Phase == rollout.Paused
-	isOlder := len(last.Images) > 0 && esp.CompareVersions(next.Version(), last.Version()) < 0
+	isAskedFor := s.Orders.Declared.Admits(next.Version()) && !s.Orders.Declared.Admits(last.Version())
+	isOlder := len(last.Images) > 0 && !isAskedFor && esp.CompareVersions(next.Version(), last.Version()) < 0
 	switch {
 	case isSame && last.GoesBack && !r.Terms.Retry:
 		return Order{}, GivenUp{last.Version() + " was rolled back", "build a newer version, or pass --retry"}
@@ -253,10 +254,13 @@ func (s State) rollBack(next *Orders, r Request, c Caller, now time.Time) error 
 	if !found {
 		return errors.New("cannot roll back: the cluster has had no upgrade")
 	}
-	order := next.Upgrades[name]
-	order.Attempt, order.GoesBack, order.Author, order.Time = next.Serial, true, c.Name, now
-	order.Canaries = nil
-	order.Terms = Terms{Nodes: r.Terms.Nodes, Selector: r.Terms.Selector, Now: true, Force: r.Terms.Force, Timeout: cmp.Or(r.Terms.Timeout, DefaultTimeout)}
-	next.Upgrades[name] = order
+	next.Upgrades[name] = next.Upgrades[name].goingBack(r.Terms, next.Serial, c.Name, now)
 	return nil
+}
+
+func (o Order) goingBack(t Terms, attempt int, author string, now time.Time) Order {
+	o.Attempt, o.GoesBack, o.Author, o.Time = attempt, true, author, now
+	o.Canaries, o.IsDeclared = nil, false
+	o.Terms = Terms{Nodes: t.Nodes, Selector: t.Selector, Now: true, Force: t.Force, Timeout: cmp.Or(t.Timeout, DefaultTimeout)}
+	return o
 }

@@ -151,6 +151,15 @@ func (a Assessment) Holding(o upgrades.Order, node string) Assessment {
 	return a
 }
 
+// Admitting returns the assessment of a node that would start a version, which corebox.yaml may not admit.
+func (a Assessment) Admitting(d upgrades.Declaration, version string) Assessment {
+	wouldStart := a.isReady() || a.Standing == upgrades.Staged || a.Standing == upgrades.Deferred
+	if wouldStart && !d.Admits(version) {
+		return is(upgrades.Deferred, rollout.Unable, "starts %s only once a commit names it", version)
+	}
+	return a
+}
+
 func silent(err error) Assessment {
 	if nodeapi.HasResponded(err) {
 		return refused("it responds with an error").withDetail()

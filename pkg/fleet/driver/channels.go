@@ -75,6 +75,7 @@ func (p *pass) withChannels() upgrades.Orders {
 		version := f.Status.Update.Version
 		_, exists := wanted[upgrades.ChannelName(version)]
 		if !exists && esp.CompareVersions(version, f.Status.Running.Version) > 0 {
+			o.Strategy = o.Declared.Over(o.Strategy)
 			wanted[upgrades.ChannelName(version)] = upgrades.Order{
 				Attempt: o.Serial + 1, Images: []upgrades.Image{{Version: version}}, Strategy: o.Strategy,
 				Terms: upgrades.Terms{Timeout: upgrades.DefaultTimeout}, Time: p.now,

@@ -10,6 +10,7 @@ import (
 	"github.com/corebox-os/corebox/pkg/cluster/registry"
 	"github.com/corebox-os/corebox/pkg/control/rollout"
 	"github.com/corebox-os/corebox/pkg/control/upgrades"
+	"github.com/corebox-os/corebox/pkg/disk/esp"
 	"github.com/corebox-os/corebox/pkg/model/errcode"
 	"github.com/corebox-os/corebox/pkg/model/permit"
 )
@@ -96,8 +97,18 @@ func (m *member) take(a Assessment) {
 	}
 }
 
+// declared returns what limits the node's goal. Nothing limits an operator's rollback.
+func (m *member) declared() upgrades.Declaration {
+	if m.order.GoesBack && !m.order.IsDeclared {
+		return upgrades.Declaration{}
+	}
+	return m.state.Orders.Declared
+}
+
 // assess goes by the latest sighting.
-func (m *member) assess() Assessment {
+func (m *member) assess() Assessment { return m.assessOrder().Admitting(m.declared(), m.goal()) }
+
+func (m *member) assessOrder() Assessment {
 	f, err := m.seen.Facts, m.seen.Err
 	switch {
 	case errors.Is(err, errcode.NoUpdater) && m.age("start", m.bootID()) < maxStart:
@@ -203,12 +214,19 @@ func (m *member) reassess() {
 	}
 }
 
-// mustCancel reports whether a node would later reboot by itself into a release that has been given up.
+// mustCancel reports whether a node would later reboot by itself into a release that has been given up, or that is not admitted.
 func (m *member) mustCancel() bool {
 	f := m.seen.Facts
+	if f.isMidway() || f.Publisher || f.Status.Update == nil {
+		return false
+	}
+	coming := f.Status.Update.Version
+	if esp.CompareVersions(coming, f.Status.Running.Version) > 0 && !m.state.Orders.Declared.Admits(coming) {
+		return true
+	}
 	image, hasImage := m.order.ImageFor(f.Platform())
 	isComing := hasImage && f.IsUpdatingTo(image.Version) && f.Status.Running.Version != image.Version
-	if !isComing || f.isMidway() || f.Publisher {
+	if !isComing {
 		return false
 	}
 	hasReceived := m.record.Standing == upgrades.Staged || m.record.Standing == upgrades.Upgrading

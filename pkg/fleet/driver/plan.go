@@ -135,6 +135,9 @@ func (p *planner) plan(state upgrades.State, view View, now time.Time) plan {
 		}
 	}
 	s.next.state.Orders = s.withChannels()
+	if since := s.next.state.WaitingSince(now); !since.Equal(state.Orders.WaitingSince) {
+		s.next.state.Orders.Serial, s.next.state.Orders.WaitingSince = state.Orders.Serial+1, since
+	}
 	return s.next
 }
 

@@ -268,7 +268,8 @@ func (m *member) watch(stepAge time.Duration) {
 	result, text := judge(m.seen.Facts, m.goal())
 	isChannel := upgrades.IsChannel(m.record.Upgrade) && !m.order.GoesBack
 	maySend := m.record.Goal != "" && !isChannel && !m.order.GoesBack
-	isStopped := m.isHalted() && !m.order.GoesBack // a node that has not rebooted yet is spared the release
+	isUnwanted := m.isHalted() || !m.declared().Admits(m.goal())
+	isStopped := isUnwanted && !m.order.GoesBack // a node that has not rebooted yet is spared the release
 	switch {
 	case isStopped && m.mustCancel():
 		m.request = request{verb: cancel}

@@ -195,7 +195,7 @@ func (f *fleet) View() (driver.View, <-chan struct{}) {
 	for _, n := range f.nodes {
 		e := registry.Entry{Node: n.Node}
 		if !n.isOff {
-			e.Status = &registry.Status{BootID: fmt.Sprint(n.Name, n.boots), Findings: n.findings}
+			e.Status = &registry.Status{BootID: fmt.Sprint(n.Name, n.boots), Version: n.facts.Status.Running.Version, Findings: n.findings}
 			e.Status.SoakChecks = n.soakChecks
 			v.Services[n.Name] = n.services
 		}

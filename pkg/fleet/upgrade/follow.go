@@ -64,7 +64,7 @@ func (c *command) drive(ctx context.Context, order upgrades.Order, reason error,
 		ctx, stop := context.WithCancelCause(ctx)
 		defer stop(nil)
 		if !order.GoesBack {
-			tasks.Go(func() { c.stopAtPause(ctx, stop) })
+			tasks.Go(func() { c.stopWhenBarred(ctx, order.Version(), stop) })
 		}
 		d := driver.New(driver.Options{StagesEarly: true}, c.site, c.metered(bundles, order), c.sightings)
 		err := driveInMemory(ctx, d, c.site, state, each)
@@ -97,14 +97,17 @@ func driveInMemory(ctx context.Context, d *driver.Driver, site Site, state upgra
 	})
 }
 
-// stopAtPause lets an operator's pause stop the workstation too.
-func (c *command) stopAtPause(ctx context.Context, stop context.CancelCauseFunc) {
+// stopWhenBarred lets an operator's pause, and a commit that names another version, stop the workstation too.
+func (c *command) stopWhenBarred(ctx context.Context, version string, stop context.CancelCauseFunc) {
 	if c.site.Replicas() == nil {
 		return
 	}
 	c.site.Replicas().Watch(ctx, func(s upgrades.State) {
 		if s.Orders.IsPaused {
 			stop(fmt.Errorf("%w; then repeat this command", errPaused))
+		}
+		if d := s.Orders.Declared; !d.Admits(version) {
+			stop(d.WaitError(version))
 		}
 	})
 }
@@ -180,6 +183,9 @@ func (r *reporter) see(ctx context.Context, state upgrades.State, asksAgain bool
 	course := state.CourseOf(r.name)
 	if course.Phase == "" || course.Serial < r.serial || !status.IsSettled() {
 		return false, nil
+	}
+	if d := state.Orders.Declared; !status.GoesBack && !d.Admits(status.Version) && len(status.With(upgrades.Deferred)) > 0 {
+		return true, d.WaitError(status.Version)
 	}
 	return true, r.verdict(status)
 }

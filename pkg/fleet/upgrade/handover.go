@@ -115,7 +115,7 @@ func driveWithoutStore(err error) error {
 }
 
 func (h *handover) isKept(images []upgrades.Image) bool {
-	kept := h.state.Orders.Upgrades[upgrades.Release]
+	kept := h.state.Orders.OrderOf(images)
 	return kept.IsOf(images) && !slices.ContainsFunc(images, func(image upgrades.Image) bool {
 		own, found := kept.ImageFor(image.Platform)
 		return !found || time.Until(own.Expires) < renewal

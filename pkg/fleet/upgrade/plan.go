@@ -144,7 +144,7 @@ func (c *command) plan(order upgrades.Order, builds []*build) (plan, error) {
 	for _, n := range c.chosen() {
 		s := c.sightings[n.Name]
 		image, _ := order.ImageFor(s.Facts.Platform())
-		a := driver.Assess(order, s, c.obstacle() != nil).Holding(order, n.Name)
+		a := driver.Assess(order, s, c.obstacle() != nil).Admitting(c.state.Orders.Declared, image.Version).Holding(order, n.Name)
 		line := describe(a, s, image.Version)
 		isInTurn := c.state.Records[n.Name].Standing == upgrades.Upgrading && c.obstacle() == nil
 		isRetried := c.Retry && slices.Contains(order.Canaries, n.Name) && order.Strategy.Canary.Number > 0

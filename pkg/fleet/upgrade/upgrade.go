@@ -127,7 +127,7 @@ func Run(ctx context.Context, site Site, o Options) error {
 	if err != nil {
 		return err
 	}
-	p, err := c.plan(draft.Upgrades[upgrades.Release], builds)
+	p, err := c.plan(draft.OrderOf(request.Images), builds)
 	if err != nil || o.DryRun {
 		return err
 	}
@@ -147,7 +147,7 @@ func (c *command) carryOut(ctx context.Context, request upgrades.Request, draft 
 	if p.isUpToDate() { // the cluster gets the release only for the nodes that join
 		h.signer.say = func(string) {}
 	}
-	order := draft.Upgrades[upgrades.Release]
+	order := draft.OrderOf(request.Images)
 	earlierHalt := c.checkEarlierCanaries(order, p)
 	if earlierHalt != nil && !c.state.Orders.Upgrades[upgrades.Release].IsOf(order.Images) { // the cluster does not know of that canary
 		return earlierHalt
@@ -156,17 +156,22 @@ func (c *command) carryOut(ctx context.Context, request upgrades.Request, draft 
 	if err == nil && p.isUpToDate() {
 		return nil
 	}
+	if err == nil && !orders.Declared.Admits(order.Version()) {
+		return c.leaveWaiting(orders.Declared, order.Version())
+	}
 	if err == nil && orders.IsPaused {
 		return fmt.Errorf("the cluster has %s, but %w", orders.Upgrades[upgrades.Release].Version(), errPaused)
 	}
 	if err == nil {
-		c.Say(fmt.Sprintf("the cluster has %s, and goes on without this command; 'nodectl upgrade --status' shows how far it is", draft.Upgrades[upgrades.Release].Version()))
+		c.Say(fmt.Sprintf("the cluster has %s, and goes on without this command; 'nodectl upgrade --status' shows how far it is", order.Version()))
 		return c.follow(ctx, orders, upgrades.Release, p.standings)
 	}
 	reason, mayDrive := errors.AsType[cannotDrive](err)
 	switch {
 	case !mayDrive:
 		return err
+	case !draft.Declared.Admits(order.Version()):
+		return fmt.Errorf("%w; the cluster has not stored it, because %w", draft.Declared.WaitError(order.Version()), reason)
 	case c.state.Orders.IsPaused:
 		return fmt.Errorf("upgrades are paused, and %w", reason)
 	}
@@ -182,6 +187,19 @@ func (c *command) carryOut(ctx context.Context, request upgrades.Request, draft 
 		return err
 	}
 	return c.drive(ctx, order, reason, h.signer, p.standings)
+}
+
+// leaveWaiting ends a command whose release is stored, and reaches no node for now. That is all that --no-wait asks for.
+func (c *command) leaveWaiting(d upgrades.Declaration, version string) error {
+	if len(c.Nodes)+len(c.Selector) > 0 {
+		c.Say("a commit that names " + version + " gives it to all nodes, and not only to the chosen ones")
+	}
+	err := fmt.Errorf("the cluster has stored the release, but %w", d.WaitError(version))
+	if !c.NoWait {
+		return err
+	}
+	c.Say(err.Error())
+	return nil
 }
 
 // checkEarlierCanaries stands in for the halt that a workstation cannot store. Each repetition would otherwise try one more canary.

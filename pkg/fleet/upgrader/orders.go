@@ -30,7 +30,7 @@ func (r Replica) Order(ctx context.Context, request upgrades.Request, caller upg
 		if request.Verb != upgrades.HandOver {
 			return nil
 		}
-		return r.checkBundles(next.Upgrades[upgrades.Release])
+		return r.checkBundles(next.OrderOf(request.Images))
 	}
 	err = r.Root.Access(local.OperatorFile).Use(ctx, func(store *clientv3.Client) (err error) {
 		orders, err = upgrades.Submit(ctx, store, request, caller, accept)
@@ -50,19 +50,19 @@ func (r Replica) checkBundles(order upgrades.Order) error {
 	return nil
 }
 
-// keepBundles copies those of the release from the other replicas, deletes the rest, and waits for a reason to do that again.
+// keepBundles copies those of the release, and of one that waits, from the other replicas, deletes the rest, and waits for a reason to do that again.
 func (r Replica) keepBundles(ctx context.Context, store *clientv3.Client) error {
 	orders, err := upgrades.OrdersKey.Read(ctx, store, keyspace.Stale()) // nobody acts on orders that are damaged
 	if err != nil {
 		return err
 	}
-	order := orders.Value.Upgrades[upgrades.Release]
-	used := map[string]bool{}
-	for _, b := range order.Bundles() {
+	order, waiting := orders.Value.Upgrades[upgrades.Release], orders.Value.Waiting
+	bundles, used := slices.Concat(order.Bundles(), waiting.Bundles()), map[string]bool{}
+	for _, b := range bundles {
 		used[b.Digest] = true
 	}
-	r.blobs().SweepBundles(used, order.Time)
-	for _, b := range order.Bundles() {
+	r.blobs().SweepBundles(used, slices.MaxFunc([]time.Time{order.Time, waiting.Time}, time.Time.Compare))
+	for _, b := range bundles {
 		if err := r.blobs().CopyBundle(ctx, b.Digest, b.Size); err != nil {
 			r.Log.WithError(err).Debug("cannot copy a bundle of the release")
 		}

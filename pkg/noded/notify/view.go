@@ -14,6 +14,7 @@ import (
 	"github.com/corebox-os/corebox/pkg/cluster/keyspace"
 	"github.com/corebox-os/corebox/pkg/cluster/registry"
 	"github.com/corebox-os/corebox/pkg/control/rollout"
+	"github.com/corebox-os/corebox/pkg/control/upgrades"
 	"github.com/corebox-os/corebox/pkg/model/finding"
 )
 
@@ -80,6 +81,7 @@ func newView(cluster overview.Cluster, groups []rollout.Status, rebooting map[st
 		switch {
 		case f.Severity == finding.Pending:
 		case f.Kind == webhookTopic: // it is over by the time a message arrives
+		case f.Kind == finding.Upgrade && f.Name == upgrades.WaitingName && f.Stage == 0: // a release is meant to wait for its review
 		case f.Kind == finding.Health: // one check must not hide the next
 			for _, check := range f.Checks {
 				seen.Remedy.Next, _ = f.Next()

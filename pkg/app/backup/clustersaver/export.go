@@ -117,7 +117,7 @@ func (e *export) readSettings(ctx context.Context) error {
 
 func (e *export) readUpgrades(ctx context.Context) error {
 	orders, err := upgrades.OrdersKey.Read(ctx, e.store, keyspace.AtRevision(e.revision), keyspace.Stale())
-	if lasting := orders.Value.Lasting(); lasting.OrdersReboots() {
+	if lasting := orders.Value.Lasting(); lasting.OrdersReboots() || lasting.Declared.String() != "" {
 		e.Upgrades, _ = json.Marshal(lasting) // no field can fail
 	}
 	return err

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/corebox-os/corebox/pkg/app/store/judge"
+	"github.com/corebox-os/corebox/pkg/base/lists"
 	"github.com/corebox-os/corebox/pkg/cluster/authority"
 	"github.com/corebox-os/corebox/pkg/cluster/registry"
 	"github.com/corebox-os/corebox/pkg/control/rollout"
@@ -58,6 +59,7 @@ func (c Cluster) Findings(groups []rollout.Status) (all []finding.Finding) {
 	all = judge.WithExposuresOfGroups(judge.WithoutStoppedDomains(all, groups))
 	all = judge.WithUpgrades(all, groups, time.Now())
 	all = append(all, judge.Following(c.followed, groups)...)
+	all = append(all, c.Upgrades.VersionFindings(lists.Map(c.Nodes, func(n Node) registry.Entry { return n.Entry }), time.Now())...)
 	return slices.Concat(all, judge.Groups(groups, c.imageWarnings), judge.Sites(groups, c.proxyReports), judge.NotBack(groups, c.notBack), c.Upgrades.Findings(), c.expiring, c.alertFindings())
 }
 
