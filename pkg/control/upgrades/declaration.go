@@ -44,14 +44,14 @@ func (d Declaration) Check() (key string, err error) {
 	var options project.Options
 	for _, name := range slices.Sorted(maps.Keys(d.Options)) { // canary comes before soak, which needs it
 		if !slices.Contains(StrategyOptions(), name) {
-			return name, fmt.Errorf("os has no key %.40q; it takes version, %s", name, strings.Join(StrategyOptions(), ", "))
+			return name, fmt.Errorf("unknown key; use version, %s", strings.Join(StrategyOptions(), ", "))
 		}
 		err := options.Set(name, d.Options[name])
 		if err == nil {
 			err = checkStrategy(rollout.Strategy{}.With(options))
 		}
 		if err != nil {
-			return name, fmt.Errorf("%s: %w", name, err)
+			return name, err
 		}
 	}
 	return "", nil

@@ -73,6 +73,7 @@ type fleet struct {
 	tasks    sync.WaitGroup
 	began    time.Time
 	onlookers
+	versions versions
 
 	mu            sync.Mutex // guards the rest, and all nodes
 	nodes         []*node

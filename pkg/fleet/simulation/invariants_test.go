@@ -132,6 +132,7 @@ func (f *fleet) checkWrite(c kvtest.Commit) {
 	})
 	for _, e := range c.Events {
 		f.checkRevision(c, e)
+		f.noteVersion(e)
 		change := changeOf(e)
 		f.checkLabels(c, e, hasEvent)
 		if change != "" {

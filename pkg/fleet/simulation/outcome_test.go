@@ -26,7 +26,8 @@ func (f *fleet) converge(mustSucceed bool) {
 	began, unsettled := time.Now(), ""
 	for pause := 5 * time.Second; time.Since(began) < limit; pause += pause / 8 {
 		synctest.Sleep(pause)
-		_ = f.approve() // it is repeated
+		_ = f.approve()        // it is repeated
+		_ = f.approveVersion() // likewise
 		if unsettled = f.unsettled(mustSucceed); unsettled == "" {
 			f.edit(func() { f.isFounded = true })
 			return
@@ -73,6 +74,9 @@ func (f *fleet) unsettled(mustSucceed bool) string {
 			return n.Name + " lacks the release: " + release.Status(upgrades.Release).Summary
 		}
 	}
+	if why := f.unnamed(release); why != "" {
+		return why
+	}
 	for group := range groups.Groups {
 		if why := f.unsettledGroup(group, groups, mustSucceed); why != "" {
 			return group + ": " + why
@@ -87,7 +91,7 @@ func (n *node) hasRelease(s upgrades.State, mustSucceed bool) bool {
 		return true
 	}
 	runsIt := n.status.Running.Version == order.Images[0].Version
-	return s.Status(upgrades.Release).IsSettled() && runsIt != order.GoesBack
+	return s.Status(upgrades.Release).IsSettled() && (runsIt != order.GoesBack || isBarred(s, order))
 }
 
 func (f *fleet) unsettledGroup(group string, groups *records.Cache, mustSucceed bool) string {

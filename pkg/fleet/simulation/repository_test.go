@@ -86,7 +86,7 @@ func (f *fleet) fetch(ctx context.Context, r remote.Request) remote.Reply {
 			return remote.Reply{Failure: err.Error()}
 		}
 	}
-	if text := f.nodesOf(r.Head); text != "" {
+	if text := f.nodesOf(r.Head) + f.osOf(r.Head); text != "" {
 		if err := os.WriteFile(filepath.Join(r.Dir, "corebox.yaml"), []byte(text), 0o600); err != nil {
 			return remote.Reply{Failure: err.Error()}
 		}

@@ -25,6 +25,7 @@ type story struct {
 	ofLabels *rand.Rand // nil if no commit has labels
 	*rand.Rand
 	hasFaults, hasBadChanges bool
+	ofVersions               *rand.Rand // nil if no commit has a version
 }
 
 func (s story) between(least, most time.Duration) time.Duration {
@@ -133,6 +134,7 @@ func (s story) tell(f *fleet) {
 		} else {
 			s.change(f)
 		}
+		s.changeVersion(f)
 		synctest.Sleep(s.between(0, 25*time.Second))
 	}
 	s.tempt(f)
@@ -161,6 +163,9 @@ func TestEverythingAtOnce(t *testing.T) {
 				s.ofLabels = rand.New(rand.NewPCG(seed, 2))
 			}
 			s.hasFaults, s.hasBadChanges = s.IntN(3) > 0, s.IntN(2) == 0
+			if seed%2 == 1 {
+				s.ofVersions = rand.New(rand.NewPCG(seed, 1))
+			}
 			simulate(t, s.shape(), s.tell)
 			if t.Failed() {
 				t.Logf("To replay: COREBOX_TEST_SEED=%d go test ./pkg/fleet/simulation -run AtOnce -seeds 1 -writes", seed)

@@ -82,6 +82,7 @@ func (u updaters) Apply(ctx context.Context, target registry.Node, o nodeapi.Upg
 		if n.isMidway() {
 			return nodeapi.Failure{Text: "an update is under way", Code: errcode.Busy}.Err()
 		}
+		n.checkAdmitted(string(o.Root))
 		n.beginUpdate(string(o.Root), o.IsRepair)
 		return nil
 	})
@@ -186,6 +187,7 @@ func (n *node) countDown(ctx context.Context, b *boot) (cause string) {
 		n.activate()
 		n.wait(control.Rebooting, "", "")
 		if !isRepair {
+			n.checkAdmitted(n.status.Update.Version)
 			n.checkCanary(n.f.contents[n.status.Update.Version])
 		}
 		n.shutDown("the release "+n.status.Update.Version, isRepair)

@@ -3,6 +3,7 @@
 package simulation
 
 import (
+	"context"
 	"fmt"
 	"slices"
 	"strconv"
@@ -13,14 +14,13 @@ import (
 	"go.etcd.io/etcd/api/v3/mvccpb"
 
 	"github.com/corebox-os/corebox/pkg/cluster/registry"
+	"github.com/corebox-os/corebox/pkg/control/following"
 	"github.com/corebox-os/corebox/pkg/control/upgrades"
+	"github.com/corebox-os/corebox/pkg/model/clusterfile"
 	"github.com/corebox-os/corebox/pkg/model/layout"
 )
 
 // This file has the version of the OS in corebox.yaml, and the rules for it. A version has one number here, so it admits only itself.
-
-// osPart is the name under which the version is followed.
-const osPart = "corebox.yaml/os"
 
 // versions have a lock of their own, because the store calls them under its own.
 type versions struct {
@@ -48,6 +48,7 @@ func (s story) changeVersion(f *fleet) {
 	if s.ofVersions == nil || s.ofVersions.IntN(3) > 0 {
 		return
 	}
+	_ = f.approveVersion() // converge repeats it
 	f.edit(func() {
 		releases := []int{1}
 		for id := range f.contents {
@@ -76,6 +77,25 @@ func (f *fleet) osOf(commit string) string {
 		return ""
 	}
 	return fmt.Sprintf("os: {version: %q}\n", version)
+}
+
+// approveVersion consents to an older version.
+func (f *fleet) approveVersion() error {
+	ctx, cancel := context.WithTimeout(f.ctx, 10*time.Second)
+	defer cancel()
+	s, err := following.Read(ctx, f.operator.Client)
+	if err == nil {
+		err = s.ReadDetails(ctx, f.operator.Client)
+	}
+	if err != nil || !slices.Contains(s.Waiting(s.Dossiers), clusterfile.OSPart) {
+		return err
+	}
+	next, _, err := s.Approve(s.Dossiers[clusterfile.OSPart].ApprovalCode(clusterfile.OSPart), s.Dossiers)
+	if err != nil {
+		return err
+	}
+	next.Version++
+	return s.SetSettings(ctx, f.operator.Client, next)
 }
 
 // noteVersion is called under the store's lock, for each write.

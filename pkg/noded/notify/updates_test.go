@@ -9,6 +9,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/corebox-os/corebox/pkg/app/client/catalog"
+	"github.com/corebox-os/corebox/pkg/app/client/overview"
 	"github.com/corebox-os/corebox/pkg/app/client/plan"
 	"github.com/corebox-os/corebox/pkg/cluster/notifyconf"
 	"github.com/corebox-os/corebox/pkg/control/keys"
@@ -79,4 +80,17 @@ func TestTheMessageOfAnUpdateHasItsImages(t *testing.T) {
 	u := update{group: "shop", PastRevision: catalog.PastRevision{Revision: rollout.Revision{Number: 7}}}
 	u.Changes = []plan.ServiceChange{{Service: "web", FormerImage: "acme/shop:1@aa", Image: "acme/shop:1@bb"}}
 	require.Equal(t, "UPDATED shop to revision 7 by auto-update; web: shop:1@aa -> bb", u.String())
+}
+
+func TestAReleaseThatWaitsIsAnAlertOnlyAfter13Days(t *testing.T) {
+	for days, want := range map[int]int{12: 0, 13: 1} {
+		cluster := overview.Cluster{Store: overview.Store{Quorum: true}}
+		cluster.Upgrades.Orders = upgrades.Orders{
+			Declared: upgrades.Declaration{Version: "1"}, Waiting: upgrades.Order{Images: []upgrades.Image{{Version: "2"}}},
+			WaitingSince: time.Now().UTC().AddDate(0, 0, -days),
+		}
+		v := newView(cluster, nil, nil)
+		require.Len(t, v.all, 1)
+		require.Len(t, v.findings, want)
+	}
 }

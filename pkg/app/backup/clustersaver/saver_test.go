@@ -184,6 +184,9 @@ func TestTheStrategyOfUpgradesIsSaved(t *testing.T) {
 	f.put(layout.UpgradeOrders, `{"serial": 2, "paused": true, "strategy": {"soak": 5, "hold": ["n1"]}, "upgrades": {"release": {"attempt": 1}}}`)
 	require.Equal(t, transfer.ByDeploy, f.after(time.Minute))
 	require.JSONEq(t, `{"serial": 0, "paused": true, "strategy": {"parallel": 0, "soak": 5}}`, string(f.last().Upgrades))
+	f.put(layout.UpgradeOrders, `{"serial": 3, "declared": {"options": {"hold": "n1"}}, "waiting": {"attempt": 3}}`)
+	require.Equal(t, transfer.ByDeploy, f.after(time.Minute))
+	require.JSONEq(t, `{"serial": 0, "strategy": {"parallel": 0}, "declared": {"options": {"hold": "n1"}}}`, string(f.last().Upgrades))
 }
 
 func TestWhenTheClusterIsSaved(t *testing.T) {

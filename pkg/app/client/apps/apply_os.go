@@ -1,5 +1,65 @@
 package apps
 
-import "context"
+import (
+	"context"
+	"fmt"
+	"strings"
+	"time"
 
-func (a *DirectoryChange) planOS(context.Context) (*part, error) { return nil, nil }
+	"github.com/corebox-os/corebox/pkg/cluster/registry"
+	"github.com/corebox-os/corebox/pkg/control/rollout"
+	"github.com/corebox-os/corebox/pkg/control/upgrades"
+	"github.com/corebox-os/corebox/pkg/model/errcode"
+)
+
+// This file plans `os` of corebox.yaml. Package upgrades decides what that means for the releases.
+
+func (a *DirectoryChange) planOS(ctx context.Context) (*part, error) {
+	state, err := upgrades.Read(ctx, a.client.Store)
+	if err != nil {
+		return nil, errcode.NoStore.Mark(err)
+	}
+	earlier := state.Orders.Declared
+	d, isConcerned := a.declaration(earlier)
+	if !isConcerned {
+		return nil, nil
+	}
+	p := &part{content: rollout.Digest([]byte("os " + d.String()))}
+	if d.String() == earlier.String() && d.Origin == earlier.Origin && d.IsFollowed == earlier.IsFollowed {
+		return p, nil
+	}
+	if a.client.groups().IsDeployer() && !a.request.DryRun {
+		return nil, upgrades.ErrNeedsOperator
+	}
+	nodes, _, err := registry.List(ctx, a.client.Store)
+	if err != nil {
+		return nil, errcode.NoStore.Mark(err)
+	}
+	givenUp := state.Ahead(d, nodes)
+	if len(givenUp) > 0 {
+		summary := fmt.Sprintf("goes back from %s to the older version %s", strings.Join(givenUp, " and "), d.Version)
+		text := "this " + summary + "; the nodes reboot outside their windows too, and their data stays as it is"
+		p.risks = []partRisk{{id: "older than " + strings.Join(givenUp, " "), text: text, summary: summary}}
+	}
+	next := state
+	next.Orders = state.Declaring(d, givenUp, a.client.Author, time.Now())
+	p.lines = upgrades.Effects(state.Orders, next.Orders)
+	for _, f := range next.VersionFindings(nodes, time.Now()) {
+		p.lines = append(p.lines, f.Error())
+	}
+	p.run = func(ctx context.Context) error {
+		return upgrades.Declare(ctx, a.client.Store, d, givenUp, a.client.Author)
+	}
+	return p, nil
+}
+
+// declaration returns what the directory declares. A directory without `os` is concerned only with a declaration of its own.
+// That of a followed repository stays the follower's, also after a new URL, or after somebody has applied a clone.
+func (a *DirectoryChange) declaration(earlier upgrades.Declaration) (d upgrades.Declaration, isConcerned bool) {
+	system, isFollower, isSameOrigin := a.dir.Cluster.OS, a.request.Ledger != nil, earlier.Origin == a.request.Origin
+	if system == nil {
+		return d, earlier.String() != "" && (isSameOrigin || isFollower && earlier.IsFollowed)
+	}
+	isFollowed := isFollower || isSameOrigin && earlier.IsFollowed
+	return upgrades.Declaration{Version: system.Version, Options: system.Options, Origin: a.request.Origin, IsFollowed: isFollowed}, true
+}

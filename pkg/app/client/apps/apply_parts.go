@@ -2,6 +2,7 @@ package apps
 
 import (
 	"context"
+	"errors"
 	"maps"
 	"slices"
 
@@ -9,6 +10,7 @@ import (
 	"github.com/corebox-os/corebox/pkg/app/client/plan"
 	"github.com/corebox-os/corebox/pkg/app/store/records"
 	"github.com/corebox-os/corebox/pkg/model/clusterfile"
+	"github.com/corebox-os/corebox/pkg/model/errcode"
 )
 
 // This file gives the labels and the OS of corebox.yaml what a group has: a plan, consent and an outcome of their own.
@@ -43,7 +45,7 @@ func (a *DirectoryChange) planParts(ctx context.Context) error {
 		a.subject = name
 		p, err := planners[name](ctx)
 		switch {
-		case err != nil && (ctx.Err() != nil || a.client.groups().Err() != nil):
+		case err != nil && (ctx.Err() != nil || a.client.groups().Err() != nil || errors.Is(err, errcode.NoStore)):
 			return err
 		case err != nil:
 			a.dir.Faults = append(a.dir.Faults, a.dir.Refusal(name, err))

@@ -10,9 +10,9 @@ import (
 	"strings"
 
 	"github.com/corebox-os/corebox/pkg/base/lists"
+	"github.com/corebox-os/corebox/pkg/control/upgrades"
 	"github.com/corebox-os/corebox/pkg/model/clusterfile"
 	"github.com/corebox-os/corebox/pkg/model/labels"
-	"github.com/corebox-os/corebox/pkg/model/project"
 	"github.com/corebox-os/corebox/pkg/node/config/document"
 )
 
@@ -112,16 +112,16 @@ func parseOS(r *document.Report, n *document.Node) *clusterfile.OS {
 		return nil
 	}
 	system := &clusterfile.OS{Options: map[string]string{}, Line: n.At.Line}
-	var options project.Options
 	for _, field := range fieldsOf(r, n) {
 		text := textOf(r, field)
 		if field.Name == "version" {
 			system.Version = text
 			continue
 		}
-		reportError(r, field, options.Set(field.Name, text))
 		system.Options[field.Name] = text
 	}
+	key, err := upgrades.Declaration{Version: system.Version, Options: system.Options}.Check()
+	reportError(r, n.Get(key), err)
 	return system
 }
 

@@ -47,6 +47,9 @@ func TestEachFaultOfTheClusterFileHasItsLine(t *testing.T) {
 	for text, want := range map[string]string{
 		"os: {canary: 1}\ngroup: []":                      ":2:1: group: unknown key",
 		"os:\n  canry: 1":                                 ":2:3: os.canry: ",
+		"os:\n  canary: 1\n  version: v1":                 ":3:3: os.version: cannot use the version",
+		"os:\n  batch: 1\n  soak: 1h":                     ":3:3: os.soak: ",
+		"os:\n  parallel: 2":                              ":2:3: os.parallel: unknown key",
 		"os:\n  version:":                                 ":2:3: os.version: it has no value",
 		"nodes:\n  n1: {role: db}":                        ":2:8: nodes.n1.role: unknown key",
 		"nodes:\n  N1: {}":                                ":2:3: nodes.N1: invalid name",
