@@ -99,10 +99,7 @@ func (g groupVerbs) endFollowing(ctx *ucli.Context, store *clientv3.Client, s fo
 	if err != nil {
 		return err
 	}
-	g.Sayf("the cluster no longer follows %s; its groups stay as they are", s.Settings.URL)
-	for _, line := range effects {
-		g.Sayf("%s", line)
-	}
+	g.Sayf("the cluster no longer follows %s; %s", s.Settings.URL, strings.TrimSuffix("its groups stay as they are; "+effects, "; "))
 	return nil
 }
 

@@ -205,9 +205,8 @@ func (c inspectVerbs) upgradeStatus(ctx *ucli.Context) error {
 		IsPaused bool              `json:"paused"`
 		Driver   string            `json:"driver,omitempty"`
 		Upgrades []upgrades.Status `json:"upgrades"`
-		Declared string            `json:"declared,omitempty"`
 		Waiting  string            `json:"waiting,omitempty"`
-	}{state.Orders.Strategy, state.Orders.IsPaused, state.Driver, state.Statuses(), state.Orders.Declared.Version, state.WaitingVersion()}
+	}{state.Orders.Strategy, state.Orders.IsPaused, state.Driver, state.Statuses(), state.WaitingVersion()}
 	if ctx.String("output") == "json" {
 		return ctl.PrintRows(c.Out, ctx, report, nil)
 	}
@@ -217,10 +216,7 @@ func (c inspectVerbs) upgradeStatus(ctx *ucli.Context) error {
 	}
 	if report.Waiting != "" {
 		c.say(state.Orders.Declared.WaitError(report.Waiting).Error())
-	} else if report.Declared != "" {
-		c.say("corebox.yaml has the version " + report.Declared)
-	}
-	if len(report.Upgrades) == 0 && report.Waiting == "" {
+	} else if len(report.Upgrades) == 0 {
 		c.say("the cluster has no release to roll out")
 	}
 	for _, status := range report.Upgrades {

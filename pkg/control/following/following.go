@@ -6,7 +6,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"strings"
 	"time"
 
 	clientv3 "go.etcd.io/etcd/client/v3"
@@ -101,17 +100,17 @@ func (s Snapshot) SetSettings(ctx context.Context, store clientv3.KV, next gitso
 
 // End deletes the settings and the state. From then on, no replica stores a revision for a commit.
 // The repository's version of the OS ends with them, because no commit could name another. effects says what follows from that.
-func (s Snapshot) End(ctx context.Context, store clientv3.KV) (effects []string, err error) {
+func (s Snapshot) End(ctx context.Context, store clientv3.KV) (effects string, err error) {
 	state, err := upgrades.Read(ctx, store)
 	if err != nil {
-		return nil, err
+		return "", err
 	}
 	writes := []keyspace.Write{Settings.Delete(), keys.FollowState.Delete(), Details.Delete(), Dossiers.Delete()}
 	if state.Orders.Declared.IsFollowed {
 		next := state.Declaring(upgrades.Declaration{}, nil, "", time.Now().UTC())
 		writes, effects = append(writes, upgrades.OrdersKey.Put(next)), upgrades.Effects(state.Orders, next)
 	}
-	ctx = events.With(ctx, events.Event{Detail: strings.Join(effects, "; ")})
+	ctx = events.With(ctx, events.Event{Detail: effects})
 	return effects, s.commit(ctx, store, []keyspace.Condition{upgrades.OrdersKey.Unchanged(state.Revision)}, writes...)
 }
 

@@ -1,6 +1,7 @@
 package upgrades
 
 import (
+	"cmp"
 	"fmt"
 	"maps"
 	"slices"
@@ -99,11 +100,10 @@ func (s State) Ahead(d Declaration, nodes []registry.Entry) (versions []string) 
 	}
 	for _, n := range nodes {
 		r, _ := s.RecordOf(n.Name)
-		running := r.Version
+		versions = append(versions, r.Version, r.Goal)
 		if n.Status != nil {
-			running = n.Status.Version
+			versions = append(versions, n.Status.Version)
 		}
-		versions = append(versions, running, r.Goal)
 	}
 	versions = slices.DeleteFunc(versions, func(version string) bool { return !d.precedes(version) })
 	slices.SortFunc(versions, esp.CompareVersions)
@@ -116,10 +116,10 @@ func (s State) Declaring(d Declaration, givenUp []string, author string, now tim
 	earlier, next := s.Orders.Declared, s.Orders
 	next.Serial++
 	next.Declared, next.Upgrades = d, map[string]Order{}
+	maps.Copy(next.Upgrades, s.Orders.Upgrades)
 	if d.String() != "" {
 		next.Strategy = Declaration{Options: d.replacing(earlier)}.Over(next.Strategy)
 	}
-	maps.Copy(next.Upgrades, s.Orders.Upgrades)
 	if waiting := next.Waiting; len(waiting.Images) > 0 && d.Admits(waiting.Version()) {
 		waiting.Attempt, waiting.Time = next.Serial, now
 		next.Upgrades[Release], next.Waiting = waiting, Order{}
@@ -141,7 +141,7 @@ func (s State) Declaring(d Declaration, givenUp []string, author string, now tim
 		}
 		next.Upgrades[name] = order
 	}
-	return s.with(next, now)
+	return s.Timed(next, now)
 }
 
 // receive puts a release that is handed over among the orders, or lets it wait. The release that the nodes may start stays stored then.
@@ -150,8 +150,9 @@ func (s State) receive(next *Orders, r Request, c Caller, options project.Option
 	if err != nil {
 		return err
 	}
-	if len(order.Bundles()) == 0 && next.Waiting.IsOf(r.Images) {
+	if len(order.Bundles()) == 0 && next.Waiting.IsOf(r.Images) { // as at each run of the timer
 		order.Images, order.Signer = next.Waiting.Images, next.Waiting.Signer
+		order.Attempt, order.Time = next.Waiting.Attempt, next.Waiting.Time
 	}
 	last, version := s.Orders.Upgrades[Release], order.Version()
 	isSame, isAdmitted := last.IsOf(r.Images), next.Declared.Admits(version)
@@ -159,9 +160,6 @@ func (s State) receive(next *Orders, r Request, c Caller, options project.Option
 	case !isAdmitted && r.Terms.Force:
 		return fmt.Errorf("cannot force a reboot: %w", next.Declared.WaitError(version))
 	case !isAdmitted && (!isSame || last.GoesBack):
-		if next.Waiting.IsOf(r.Images) { // as at each run of the timer
-			order.Attempt, order.Time = next.Waiting.Attempt, next.Waiting.Time
-		}
 		next.Waiting = order
 		return nil
 	case !isSame:
@@ -181,4 +179,30 @@ func (o Orders) OrderOf(images []Image) Order {
 		return o.Waiting
 	}
 	return o.Upgrades[Release]
+}
+
+// WaitingVersion returns the newest version that waits for a commit, or "". It may be one that nodes have from their channel.
+func (s State) WaitingVersion() string {
+	newest := s.Orders.Waiting.Version()
+	for name, order := range s.Orders.Upgrades {
+		if order.GoesBack || !s.Orders.Declared.precedes(order.Version()) {
+			continue
+		}
+		status := s.Status(name)
+		isWanted := s.CourseOf(name).Phase == "" || len(status.With(Current, Exempt)) < len(status.Nodes)
+		if isWanted && esp.CompareVersions(order.Version(), newest) > 0 {
+			newest = order.Version()
+		}
+	}
+	return newest
+}
+
+// Timed returns the orders that replace those of the state, with the WaitingSince that they call for.
+func (s State) Timed(next Orders, now time.Time) Orders {
+	s.Orders = next
+	next.WaitingSince = cmp.Or(next.WaitingSince, now.UTC())
+	if s.WaitingVersion() == "" {
+		next.WaitingSince = time.Time{}
+	}
+	return next
 }

@@ -68,19 +68,19 @@ func (r Request) isRepetition(before, after Orders) bool {
 	return r.Verb == HandOver && isSameRollout && hasSameTerms && before.Strategy.Equal(after.Strategy)
 }
 
-// Effects says in a sentence each what a declaration does that has led from some orders to others.
-func Effects(before, after Orders) []string {
-	lines := []string{cmp.Or(after.Declared.String(), "releases need no commit any more")}
+// Effects says what a declaration does that has led from some orders to others.
+func Effects(before, after Orders) string {
+	text := cmp.Or(after.Declared.String(), "releases need no commit any more")
 	for _, name := range slices.Sorted(maps.Keys(after.Upgrades)) {
 		switch order := after.Upgrades[name]; {
 		case order.Attempt == before.Upgrades[name].Attempt:
 		case order.GoesBack:
-			lines = append(lines, "the cluster takes "+order.Version()+" back")
+			text += "; the cluster takes " + order.Version() + " back"
 		default:
-			lines = append(lines, "the cluster rolls out "+order.Version())
+			text += "; the cluster rolls out " + order.Version()
 		}
 	}
-	return lines
+	return text
 }
 
 // EventOf describes a step of the driver that begins a batch or a soak, ends a rollout, or lets a channel's version wait.

@@ -33,8 +33,7 @@ type Orders struct {
 	Strategy rollout.Strategy `json:"strategy"` // an operator's, which later releases inherit
 	IsPaused bool             `json:"paused,omitempty"`
 	Upgrades map[string]Order `json:"upgrades,omitempty"` // by name
-
-	Declared Declaration `json:"declared,omitzero"`
+	Declared Declaration      `json:"declared,omitzero"`
 	// Waiting is the last release that was handed over and is not admitted. It is apart from Upgrades, so no driver acts on it.
 	Waiting Order `json:"waiting,omitzero"`
 	// WaitingSince is when the first of the releases began to wait that have done so without a break.

@@ -85,7 +85,7 @@ func (s State) After(r Request, c Caller, nodes []registry.Entry, now time.Time)
 	if r.Terms.Force && r.Verb == HandOver && s.Orders.IsPaused {
 		return Orders{}, errors.New("upgrades are paused, so nothing was changed; run 'nodectl upgrade --resume' first")
 	}
-	options, err := r.options(nodes)
+	options, err := r.StrategyFor(nodes)
 	if err != nil {
 		return Orders{}, err
 	}
@@ -110,10 +110,11 @@ func (s State) After(r Request, c Caller, nodes []registry.Entry, now time.Time)
 	default:
 		err = fmt.Errorf("cannot %.40q an upgrade", r.Verb)
 	}
-	return s.with(next, now), cmp.Or(err, checkStrategy(next.Strategy))
+	return s.Timed(next, now), cmp.Or(err, checkStrategy(next.Strategy))
 }
 
-func (r Request) options(nodes []registry.Entry) (o project.Options, err error) {
+// StrategyFor reads the options, and refuses nodes and labels that the cluster lacks.
+func (r Request) StrategyFor(nodes []registry.Entry) (o project.Options, err error) {
 	for _, name := range slices.Sorted(maps.Keys(r.Options)) {
 		if !slices.Contains(StrategyOptions(), name) {
 			return o, fmt.Errorf("an upgrade has no option %.40q", name)

@@ -1,6 +1,7 @@
 package upgrades
 
 import (
+	"cmp"
 	"fmt"
 	"maps"
 	"slices"
@@ -8,7 +9,7 @@ import (
 	"time"
 
 	"github.com/corebox-os/corebox/pkg/base/span"
-
+	"github.com/corebox-os/corebox/pkg/cluster/registry"
 	"github.com/corebox-os/corebox/pkg/control/rollout"
 	"github.com/corebox-os/corebox/pkg/disk/esp"
 	"github.com/corebox-os/corebox/pkg/model/finding"
@@ -275,4 +276,49 @@ func (s State) longWait(node string, r Record) finding.Finding {
 	remedy.Next = finding.Nodectl("upgrade", "--status")
 	cause := fmt.Sprintf("%s has not rebooted for over %s: it %s", node, span.Format(permit.LongWait), r.Text)
 	return finding.Finding{Kind: finding.Upgrade, Subject: finding.Subject{Name: "of " + node}, Cause: cause, Remedy: remedy}
+}
+
+// WaitingName is that of the warning about a release that waits. It is an alert only from stage 1, which it has after maxWait.
+const WaitingName, maxWait = "waiting", 13 * 24 * time.Hour
+
+// VersionFindings returns a warning if a release waits for a commit, and a problem if nothing brings the declared version to some nodes.
+func (s State) VersionFindings(nodes []registry.Entry, now time.Time) (all []finding.Finding) {
+	add := func(name string, severity finding.Severity, stage int, cause string, remedy finding.Remedy) {
+		remedy.Next = finding.Nodectl("upgrade", "--status")
+		all = append(all, finding.Finding{Kind: finding.Upgrade, Subject: finding.Subject{Name: name}, Severity: severity, Stage: stage, Cause: cause, Remedy: remedy})
+	}
+	d, waiting, strays := s.Orders.Declared, s.WaitingVersion(), s.strays(nodes)
+	switch waited := now.Sub(cmp.Or(s.Orders.WaitingSince, now)); {
+	case waiting != "" && waited >= maxWait:
+		add(WaitingName, finding.Warning, 1, fmt.Sprintf("%v; releases have waited for over %s", d.WaitError(waiting), span.Format(maxWait)), finding.Remedy{})
+	case waiting != "":
+		add(WaitingName, finding.Warning, 0, d.WaitError(waiting).Error(), finding.Remedy{})
+	}
+	cause := fmt.Sprintf("corebox.yaml has the version %s, which is not on %s", d.Version, rollout.Some(strays))
+	switch latest, _ := s.Latest(); {
+	case len(strays) == 0:
+	case s.Orders.Upgrades[latest].GoesBack && d.Admits(s.Orders.Upgrades[latest].Version()):
+		add("version", finding.Warning, 0, cause+" since a rollback", finding.Suggest("commit the version that runs, or run %s", finding.Nodectl("upgrade", "--retry")))
+	default:
+		add("version", finding.Problem, 0, cause+", and the cluster lacks a release for that", finding.Suggest("commit another version, or hand one over with %s", finding.Nodectl("upgrade")))
+	}
+	return all
+}
+
+// strays names the nodes that run a version which is not admitted, and that no order takes to another.
+func (s State) strays(nodes []registry.Entry) (names []string) {
+	d := s.Orders.Declared
+	for _, n := range nodes {
+		if n.Status == nil || n.Status.Version == "" || d.Admits(n.Status.Version) {
+			continue
+		}
+		r, hasRecord := s.RecordOf(n.Name)
+		order := s.Orders.Upgrades[cmp.Or(r.Upgrade, Release)]
+		isComing := !order.GoesBack && d.Admits(order.Version()) && order.Selects(n.Node) && r.Standing != Exempt
+		isLeaving := order.GoesBack && (!hasRecord || slices.Contains([]Standing{Waiting, Upgrading, Staged}, r.Standing))
+		if !isComing && !isLeaving {
+			names = append(names, n.Name)
+		}
+	}
+	return names
 }

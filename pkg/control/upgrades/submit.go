@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"strings"
 	"time"
 
 	clientv3 "go.etcd.io/etcd/client/v3"
@@ -46,29 +45,6 @@ func Submit(ctx context.Context, store clientv3.KV, r Request, c Caller, accept 
 			return next, nil
 		case !errors.Is(err, keyspace.ErrConflict):
 			return Orders{}, errcode.NoStore.Mark(fmt.Errorf("cannot store the order: %w", err))
-		}
-	}
-}
-
-// Declare stores a declaration, as Declaring has it. The store has the role operator.
-func Declare(ctx context.Context, store clientv3.KV, d Declaration, givenUp []string, author string) error {
-	entries, _, err := registry.List(ctx, store)
-	if err != nil {
-		return err
-	}
-	if _, err := (Request{Options: d.Options}).options(entries); err != nil {
-		return err
-	}
-	for {
-		state, err := Read(ctx, store)
-		if err != nil {
-			return err
-		}
-		next := state.Declaring(d, givenUp, author, time.Now().UTC())
-		e := events.Event{Target: "upgrades", Detail: strings.Join(Effects(state.Orders, next), "; ")}
-		err = keyspace.Commit(events.With(ctx, e), store, []keyspace.Condition{OrdersKey.Unchanged(state.Revision)}, OrdersKey.Put(next))
-		if !errors.Is(err, keyspace.ErrConflict) {
-			return err
 		}
 	}
 }

@@ -97,19 +97,9 @@ func (m *member) take(a Assessment) {
 	}
 }
 
-// declared returns what limits the node's goal. Nothing limits an operator's rollback.
-func (m *member) declared() upgrades.Declaration {
-	if m.order.GoesBack && !m.order.IsDeclared {
-		return upgrades.Declaration{}
-	}
-	return m.state.Orders.Declared
-}
-
 // assess goes by the latest sighting.
-func (m *member) assess() Assessment { return m.assessOrder().Admitting(m.declared(), m.goal()) }
-
-func (m *member) assessOrder() Assessment {
-	f, err := m.seen.Facts, m.seen.Err
+func (m *member) assess() Assessment {
+	f, err, declared := m.seen.Facts, m.seen.Err, m.state.Orders.Declared
 	switch {
 	case errors.Is(err, errcode.NoUpdater) && m.age("start", m.bootID()) < maxStart:
 		return is(upgrades.Waiting, rollout.Later, "waiting for updated.service to start")
@@ -119,14 +109,16 @@ func (m *member) assessOrder() Assessment {
 		return refused("%v", version.ErrTooOld)
 	case m.now.Sub(m.replaced[m.Name]) < canaryRetry && f.Status.Update == nil && f.Status.Running.Version != m.goal():
 		return is(upgrades.Deferred, rollout.Later, "has put its reboot off, so another node is the canary; it is asked again later")
+	case m.order.GoesBack && m.order.IsDeclared:
+		return AssessReturn(m.order, f, m.record.HasArrived).Admitting(declared, m.goal())
 	case m.order.GoesBack:
 		return AssessReturn(m.order, f, m.record.HasArrived)
 	case upgrades.IsChannel(m.record.Upgrade):
-		return assessFollower(m.order.Version(), f)
+		return assessFollower(m.order.Version(), f).Admitting(declared, m.goal())
 	}
 	order := m.order
 	order.Retry = order.Retry && !m.record.HasArrived
-	a := assessTaker(order, f, m.StagesEarly)
+	a := assessTaker(order, f, m.StagesEarly).Admitting(declared, m.goal())
 	if obstacle := m.obstacle(); obstacle != "" && a.isReady() {
 		return refused("%s; run 'nodectl upgrade' again", obstacle)
 	}
@@ -220,8 +212,7 @@ func (m *member) mustCancel() bool {
 	if f.isMidway() || f.Publisher || f.Status.Update == nil {
 		return false
 	}
-	coming := f.Status.Update.Version
-	if esp.CompareVersions(coming, f.Status.Running.Version) > 0 && !m.state.Orders.Declared.Admits(coming) {
+	if coming := f.Status.Update.Version; esp.CompareVersions(coming, f.Status.Running.Version) > 0 && !m.state.Orders.Declared.Admits(coming) {
 		return true
 	}
 	image, hasImage := m.order.ImageFor(f.Platform())

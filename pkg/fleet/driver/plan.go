@@ -134,9 +134,9 @@ func (p *planner) plan(state upgrades.State, view View, now time.Time) plan {
 			s.next.state.Records[m.Name] = m.record
 		}
 	}
-	s.next.state.Orders = s.withChannels()
-	if since := s.next.state.WaitingSince(now); !since.Equal(state.Orders.WaitingSince) {
-		s.next.state.Orders.Serial, s.next.state.Orders.WaitingSince = state.Orders.Serial+1, since
+	s.next.state.Orders = s.next.state.Timed(s.withChannels(), now)
+	if !s.next.state.Orders.WaitingSince.Equal(state.Orders.WaitingSince) {
+		s.next.state.Orders.Serial = state.Orders.Serial + 1
 	}
 	return s.next
 }

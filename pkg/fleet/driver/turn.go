@@ -268,7 +268,7 @@ func (m *member) watch(stepAge time.Duration) {
 	result, text := judge(m.seen.Facts, m.goal())
 	isChannel := upgrades.IsChannel(m.record.Upgrade) && !m.order.GoesBack
 	maySend := m.record.Goal != "" && !isChannel && !m.order.GoesBack
-	isUnwanted := m.isHalted() || !m.declared().Admits(m.goal())
+	isUnwanted := m.isHalted() || !m.state.Orders.Declared.Admits(m.goal())
 	isStopped := isUnwanted && !m.order.GoesBack // a node that has not rebooted yet is spared the release
 	switch {
 	case isStopped && m.mustCancel():

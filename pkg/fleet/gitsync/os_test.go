@@ -94,7 +94,7 @@ func TestNoReleaseWaitsForACommitThatCannotCome(t *testing.T) {
 
 func TestTheVersionOfAnotherDirectoryStays(t *testing.T) {
 	onSite(t, withOS(""), func(t *testing.T, s *site) {
-		require.NoError(t, upgrades.Declare(t.Context(), s.operator, upgrades.Declaration{Version: "1", Origin: "other"}, nil, "ann"))
+		require.NoError(t, upgrades.OrdersKey.Set(t.Context(), s.operator, upgrades.Orders{Declared: upgrades.Declaration{Version: "1", Origin: "other"}}))
 		s.push(nil)
 		_, err := s.snapshot().End(t.Context(), s.operator)
 		require.NoError(t, err)

@@ -105,10 +105,10 @@ func TestTheCommandSaysThatAReleaseWaits(t *testing.T) {
 		f.fillDisks()
 		require.Contains(t, f.run(Run, o), "the cluster has not stored it, because c cannot keep the release")
 		f.keepErr = nil
-		const waits = "\nthe cluster has stored the release, but 2 waits until a commit names it, because corebox.yaml has the version 1"
-		require.Regexp(t, "(?s)^a: runs 1, and starts 2 only once a commit names it.*"+waits+"$", f.run(Run, o))
+		const waits = "\nthe cluster has stored the release, but 2 waits until a commit names it, because corebox.yaml has the version 1; all nodes get it then$"
+		require.Regexp(t, "(?s)^a: runs 1, and starts 2 only once a commit names it.*"+waits, f.run(Run, o))
 		o.NoWait, o.Nodes = true, []string{"b"}
-		require.Regexp(t, "^b: runs 1.*\n.*gives it to all nodes.*"+waits+"\n<nil>$", f.run(Run, o))
+		require.Regexp(t, "^b: runs 1.*"+waits, f.run(Run, o))
 		require.Equal(t, "111", f.after(aWhile))
 		f.declare("2")
 		require.Equal(t, "222", f.after(aWhile))

@@ -184,10 +184,7 @@ func (r *reporter) see(ctx context.Context, state upgrades.State, asksAgain bool
 	if course.Phase == "" || course.Serial < r.serial || !status.IsSettled() {
 		return false, nil
 	}
-	if d := state.Orders.Declared; !status.GoesBack && !d.Admits(status.Version) && len(status.With(upgrades.Deferred)) > 0 {
-		return true, d.WaitError(status.Version)
-	}
-	return true, r.verdict(status)
+	return true, r.verdict(status, state.Orders.Declared)
 }
 
 func (r *reporter) showNode(ctx context.Context, m upgrades.Member, record upgrades.Record, asksAgain bool) {
@@ -225,7 +222,7 @@ func (r *reporter) withDetail(ctx context.Context, m upgrades.Member) string {
 	return withDetail(m.Text, s.HasResponded() && !hasMovedOn, s, image.Version)
 }
 
-func (r *reporter) verdict(status upgrades.Status) error {
+func (r *reporter) verdict(status upgrades.Status, d upgrades.Declaration) error {
 	if len(status.Nodes) > 2 || len(status.Nodes) > 1 && !status.IsComplete() {
 		r.Say(status.Summary)
 	}
@@ -236,6 +233,8 @@ func (r *reporter) verdict(status upgrades.Status) error {
 		return errPaused
 	case status.GoesBack:
 		return refusalOf(status.With(upgrades.Failed, upgrades.Refused), len(status.Nodes))
+	case !d.Admits(status.Version) && len(status.With(upgrades.Deferred)) > 0:
+		return d.WaitError(status.Version)
 	case r.drives && len(status.With(upgrades.Waiting)) > 0:
 		r.Say(fmt.Sprintf("the other nodes wait for the canaries (%s); repeat this command when those have rebooted, or pass --now", rollout.Some(later)))
 	case len(later) > 0:

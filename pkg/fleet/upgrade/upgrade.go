@@ -157,7 +157,7 @@ func (c *command) carryOut(ctx context.Context, request upgrades.Request, draft 
 		return nil
 	}
 	if err == nil && !orders.Declared.Admits(order.Version()) {
-		return c.leaveWaiting(orders.Declared, order.Version())
+		return fmt.Errorf("the cluster has stored the release, but %w; all nodes get it then", orders.Declared.WaitError(order.Version()))
 	}
 	if err == nil && orders.IsPaused {
 		return fmt.Errorf("the cluster has %s, but %w", orders.Upgrades[upgrades.Release].Version(), errPaused)
@@ -187,19 +187,6 @@ func (c *command) carryOut(ctx context.Context, request upgrades.Request, draft 
 		return err
 	}
 	return c.drive(ctx, order, reason, h.signer, p.standings)
-}
-
-// leaveWaiting ends a command whose release is stored, and reaches no node for now. That is all that --no-wait asks for.
-func (c *command) leaveWaiting(d upgrades.Declaration, version string) error {
-	if len(c.Nodes)+len(c.Selector) > 0 {
-		c.Say("a commit that names " + version + " gives it to all nodes, and not only to the chosen ones")
-	}
-	err := fmt.Errorf("the cluster has stored the release, but %w", d.WaitError(version))
-	if !c.NoWait {
-		return err
-	}
-	c.Say(err.Error())
-	return nil
 }
 
 // checkEarlierCanaries stands in for the halt that a workstation cannot store. Each repetition would otherwise try one more canary.

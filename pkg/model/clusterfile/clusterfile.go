@@ -33,7 +33,6 @@ type OS struct {
 	Version string
 	// Options has the other keys, which are options of `nodectl upgrade`.
 	Options map[string]string
-	Line    int
 }
 
 // A Group says where the configs of one or more groups are.

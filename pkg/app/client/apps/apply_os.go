@@ -6,6 +6,8 @@ import (
 	"strings"
 	"time"
 
+	clusterevents "github.com/corebox-os/corebox/pkg/cluster/events"
+	"github.com/corebox-os/corebox/pkg/cluster/keyspace"
 	"github.com/corebox-os/corebox/pkg/cluster/registry"
 	"github.com/corebox-os/corebox/pkg/control/rollout"
 	"github.com/corebox-os/corebox/pkg/control/upgrades"
@@ -28,9 +30,6 @@ func (a *DirectoryChange) planOS(ctx context.Context) (*part, error) {
 	if d.String() == earlier.String() && d.Origin == earlier.Origin && d.IsFollowed == earlier.IsFollowed {
 		return p, nil
 	}
-	if a.client.groups().IsDeployer() && !a.request.DryRun {
-		return nil, upgrades.ErrNeedsOperator
-	}
 	nodes, _, err := registry.List(ctx, a.client.Store)
 	if err != nil {
 		return nil, errcode.NoStore.Mark(err)
@@ -43,12 +42,20 @@ func (a *DirectoryChange) planOS(ctx context.Context) (*part, error) {
 	}
 	next := state
 	next.Orders = state.Declaring(d, givenUp, a.client.Author, time.Now())
-	p.lines = upgrades.Effects(state.Orders, next.Orders)
+	p.lines = []string{upgrades.Effects(state.Orders, next.Orders)}
 	for _, f := range next.VersionFindings(nodes, time.Now()) {
 		p.lines = append(p.lines, f.Error())
 	}
 	p.run = func(ctx context.Context) error {
-		return upgrades.Declare(ctx, a.client.Store, d, givenUp, a.client.Author)
+		labelled, _, err := registry.List(ctx, a.client.Store) // the file's labels are set by now
+		if err == nil {
+			_, err = upgrades.Request{Options: d.Options}.StrategyFor(labelled)
+		}
+		if err != nil {
+			return err
+		}
+		ctx = clusterevents.With(ctx, clusterevents.Event{Target: "upgrades", Detail: p.lines[0]})
+		return keyspace.Commit(ctx, a.client.Store, []keyspace.Condition{upgrades.OrdersKey.Unchanged(state.Revision)}, upgrades.OrdersKey.Put(next.Orders))
 	}
 	return p, nil
 }

@@ -111,7 +111,7 @@ func parseOS(r *document.Report, n *document.Node) *clusterfile.OS {
 	if n.Empty() {
 		return nil
 	}
-	system := &clusterfile.OS{Options: map[string]string{}, Line: n.At.Line}
+	system := &clusterfile.OS{Options: map[string]string{}}
 	for _, field := range fieldsOf(r, n) {
 		text := textOf(r, field)
 		if field.Name == "version" {

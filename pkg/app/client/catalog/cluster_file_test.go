@@ -33,7 +33,7 @@ func TestTheClusterFileIsReadAsPeopleSaveIt(t *testing.T) {
 	const text = "nodes:\n  node1: {labels: {rack: 010, ssd: yes}}\n  node2:\nos: {version: 0.10, batch: 10%}\ngroups:\n  - path: a/*\n"
 	want := clusterfile.File{
 		Nodes:  map[string]labels.Labels{"node1": {"rack": "010", "ssd": "yes"}, "node2": {}},
-		OS:     &clusterfile.OS{Version: "0.10", Options: map[string]string{"batch": "10%"}, Line: 4},
+		OS:     &clusterfile.OS{Version: "0.10", Options: map[string]string{"batch": "10%"}},
 		Groups: []clusterfile.Group{{Path: "a/*", Line: 6}},
 	}
 	for _, saved := range []string{text, "\ufeff" + strings.ReplaceAll(text, "\n", "\r\n"), strings.TrimSpace(text)} {
