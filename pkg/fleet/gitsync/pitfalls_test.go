@@ -22,7 +22,8 @@ func twoGroups(a, web string) map[string]string {
 // restart ends the following, calls meanwhile, and follows again with what a recovery or an earlier release has kept.
 func (s *site) restart(keep func(gitsource.Record) gitsource.Record, meanwhile func()) {
 	now := s.snapshot()
-	require.NoError(s.t, now.End(s.t.Context(), s.operator))
+	_, err := now.End(s.t.Context(), s.operator)
+	require.NoError(s.t, err)
 	meanwhile()
 	synctest.Sleep(interval)
 	require.NoError(s.t, following.Restore(s.t.Context(), s.operator, keep(now.Record)))
