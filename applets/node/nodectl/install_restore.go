@@ -40,6 +40,7 @@ func restoreAccess() appverb.AccessOptions {
 func recoveryFlags() []ucli.Flag {
 	return append([]ucli.Flag{
 		&ucli.BoolFlag{Name: "rehearse", Usage: "with --restore: prove the recovery on a spare server, without any effect outside it"},
+		&ucli.StringFlag{Name: "as", Usage: "with --restore: take only the place and the name of the lost `NODE`; 'nodectl replace --lost' then brings each other node back"},
 		&ucli.StringFlag{Name: "snapshot", Usage: "with --restore: take the saved cluster with this `ID` (default: the newest)"},
 		&ucli.GenericFlag{Name: "data-from", Value: new(repeated.Values), Usage: "with --restore: take an application's data from its snapshot `ID`, or from the backup APPLICATION/NUMBER; may be repeated"},
 		&ucli.GenericFlag{Name: "empty-volumes", Value: new(repeated.Values), Usage: "with --restore: start `APPLICATION[/SERVICE]` without the data that has no backup; may be repeated"},
@@ -62,6 +63,8 @@ func checkRestoreOptions(c *cli.Call, ctx *ucli.Context) error {
 		return fmt.Errorf("%.80q is no destination, such as s3:https://HOST/BUCKET or an absolute path on the server", ctx.String("restore"))
 	case ctx.IsSet("snapshot") && (id == "" || strings.Trim(id, "0123456789abcdef") != ""):
 		return errors.New("--snapshot takes the ID of a saved cluster, or its beginning; --dry-run lists them")
+	case ctx.IsSet("as") && (ctx.String("as") == "" || ctx.IsSet("name")):
+		return errors.New("--as takes the name of a lost node, and the server gets that name; it cannot be combined with --name")
 	case ctl.HasCredentialsOption(c, ctx):
 		return errors.New("--restore starts a cluster, so it cannot be combined with --credentials")
 	}
@@ -93,6 +96,7 @@ func (v installVerb) restore(request takeover.Request) (err error) {
 	r := &restoreVerb{installVerb: v, command: appverb.New(v.Call, nil, apps.Words{})}
 	r.command.Applets = v.applets
 	r.wanted = succession.RestoreRequest{Name: v.ctx.String("name"), Snapshot: v.ctx.String("snapshot"), Subnet: request.Subnet, IsRehearsal: v.ctx.Bool("rehearse")}
+	r.wanted.As = v.ctx.String("as")
 	r.destination, err = restoreAccess().Destination(v.ctx, v.ctx.String("restore"))
 	if err != nil {
 		return err
@@ -224,7 +228,7 @@ func (r *restoreVerb) examine(server takeover.Login, ownContext string) error {
 		return err
 	}
 	options := apps.RecoveryOptions{
-		Node: r.name, Architecture: architecture.Go(), IsRehearsal: r.wanted.IsRehearsal, HasFounded: r.server.Journal.CA != "",
+		Node: r.name, As: r.wanted.As, Architecture: architecture.Go(), IsRehearsal: r.wanted.IsRehearsal, HasFounded: r.server.Journal.CA != "",
 		EmptyVolumes: repeated.Of(r.ctx, "empty-volumes"), DataFrom: repeated.Of(r.ctx, "data-from"),
 	}
 	withoutDisks := repeated.Of(r.ctx, "without-disk")

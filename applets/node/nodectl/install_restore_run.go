@@ -70,7 +70,7 @@ func (r *restoreVerb) Take(_ *apps.Procedure, step succession.Step) error {
 
 func (r *restoreVerb) startCluster() error {
 	var journal succession.CommandJournal
-	journal.Snapshot, journal.IsRehearsal = r.saved.Snapshot.ID, r.wanted.IsRehearsal
+	journal.Snapshot, journal.IsRehearsal, journal.As = r.saved.Snapshot.ID, r.wanted.IsRehearsal, r.wanted.As
 	if !r.server.IsMember {
 		if err := r.writeJournal(journal); err != nil {
 			return err

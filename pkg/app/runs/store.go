@@ -83,7 +83,7 @@ func (t Task) Update(ctx context.Context, store clientv3.KV, node string, change
 		if err != nil {
 			return err
 		}
-		err = keyspace.Commit(ctx, store, []keyspace.Condition{t.prefix().NoneAfter(revision)}, t.prefix().At(node+"/last").Put(change(old)))
+		err = keyspace.Commit(ctx, store, []keyspace.Condition{t.prefix().NoneAfter(revision)}, t.Put(node, change(old)))
 		if err == nil {
 			return nil
 		}
@@ -92,6 +92,9 @@ func (t Task) Update(ctx context.Context, store clientv3.KV, node string, change
 		}
 	}
 }
+
+// Put returns the write of a node's record.
+func (t Task) Put(node string, r Record) keyspace.Write { return t.prefix().At(node + "/last").Put(r) }
 
 // ReadSetting returns the cluster's setting for backups without its credentials, or nil.
 func ReadSetting(ctx context.Context, store clientv3.KV, options ...clientv3.OpOption) (setting *project.ClusterBackup, revision int64, err error) {

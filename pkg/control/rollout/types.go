@@ -45,8 +45,17 @@ type Revision struct {
 	// Together names the other groups whose revisions of the same Time roll out as one change with this revision.
 	Together []string `json:"together,omitempty"`
 	// Unchecked has the nodes that could not say what this revision does to their SSH access.
-	Unchecked Unchecked     `json:"unchecked,omitzero"`
-	Unknown   codec.Unknown `json:",embed"`
+	Unchecked Unchecked `json:"unchecked,omitzero"`
+	// Declared has what a recovery has replaced with the name of a node: the group's selector under "", and the constraints
+	// of a service under its name. Only a draft from files reads it. Nodes go by Selector and Services.
+	Declared map[string]Declared `json:"declared,omitempty"`
+	Unknown  codec.Unknown       `json:",embed"`
+}
+
+// Declared is a selector as the owner's files have it, with the nodes that it matched when it was replaced.
+type Declared struct {
+	Selector Selector `json:"selector"`
+	Matched  []string `json:"matched,omitempty"`
 }
 
 // Unchecked are nodes that check a revision themselves. They refuse it for a lock-out to which nobody has consented.

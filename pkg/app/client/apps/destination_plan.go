@@ -21,6 +21,8 @@ import (
 type RecoveryOptions struct {
 	// Node and its Architecture are for PlanRestore. Node may be empty if the cluster has only one.
 	Node, Architecture string
+	// As is Node if that takes only the place of the lost node with its name.
+	As string
 	// EmptyVolumes has APPLICATION or APPLICATION/SERVICE for what may start without the data that no backup has.
 	EmptyVolumes []string
 	// DataFrom has the snapshots, or APPLICATION/NUMBER for the backups, that take the place of the latest ones.
@@ -54,7 +56,7 @@ func (r *SavedCluster) Plan(to plan.Successor, o RecoveryOptions) (plan.Recovery
 	}
 	lost.Ancestors = lists.Map(c.Replaces, func(a savedcluster.Ancestor) string { return a.ID })
 	for _, n := range c.Nodes {
-		lost.Nodes = append(lost.Nodes, plan.LostNode{Name: n.Name, Architecture: c.Architecture, Labels: n.Labels, IsReplica: n.IsReplica})
+		lost.Nodes = append(lost.Nodes, plan.LostNode{Name: n.Name, Architecture: c.Architecture, MachineID: n.MachineID, Labels: n.Labels, Granted: n.Granted, IsReplica: n.IsReplica})
 	}
 	for name := range c.Secrets {
 		s, err := c.Secret(name)
@@ -66,13 +68,13 @@ func (r *SavedCluster) Plan(to plan.Successor, o RecoveryOptions) (plan.Recovery
 	for _, name := range slices.Sorted(maps.Keys(c.Groups)) {
 		g := c.Groups[name]
 		group := plan.SavedGroup{Name: name, Document: g.Document, Definitions: g.Definitions, Former: g.Former, CopyOf: g.Cause.CopyOf, Restored: g.Cause.Sources}
-		group.Images = r.imagesOf(name)
+		group.Images, group.Places = r.imagesOf(name), g.Places
 		if err := json.Unmarshal(g.Revision, &group.Revision); err != nil {
 			return plan.Recovery{}, fmt.Errorf("cannot read group %s in the saved cluster: %w", name, err)
 		}
 		lost.Groups = append(lost.Groups, group)
 	}
-	to.EmptyVolumes, to.DataFrom, to.IsRehearsal = o.EmptyVolumes, o.DataFrom, o.IsRehearsal
+	to.EmptyVolumes, to.DataFrom, to.IsRehearsal, to.TakesOnePlace = o.EmptyVolumes, o.DataFrom, o.IsRehearsal, o.As != ""
 	return plan.PlanRecovery(lost, to)
 }
 

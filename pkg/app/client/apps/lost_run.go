@@ -125,7 +125,8 @@ func (p *Procedure) noteRecovered(ctx context.Context, result *succession.Result
 	if err := cmp.Or(ctx.Err(), c.groups().Refresh(ctx)); err != nil {
 		return err
 	}
-	if unpaid := c.groups().Unpaid(result.Name); result.Failure == nil && len(unpaid) > 0 {
+	result.Await(c.awaitedNodes(result.Name))
+	if unpaid := p.unpaid(result.Name); result.Failure == nil && len(unpaid) > 0 {
 		result.Failure = c.stillOwed(result.Name, unpaid)
 	}
 	result.IsBack = result.Failure == nil

@@ -214,7 +214,8 @@ func (p *Procedure) noteRestored(ctx context.Context, result *succession.Result)
 		return err
 	}
 	result.IsBack, result.WasStored = p.readGroupState(result.Name).IsBack(), len(groups.Groups[result.Name].Revisions) > 0
-	if unpaid := groups.Unpaid(result.Name); !result.IsBack && result.Failure == nil && len(unpaid) > 0 {
+	result.Await(p.client.awaitedNodes(result.Name))
+	if unpaid := p.unpaid(result.Name); !result.IsBack && result.Failure == nil && len(unpaid) > 0 {
 		result.Failure = p.client.stillOwed(result.Name, unpaid)
 	}
 	if !result.IsBack || len(p.Recovery.Find(result.Name).Held) > 0 {

@@ -46,6 +46,7 @@ type file struct {
 	Pages                  string // the names of the files that web has in ./www
 	HasFiles               bool   // web can write to a file of the project
 	HasUploads             bool   // web and cron each write to a volume of their own, and to a common one
+	UploadsOn              string // the node of those two
 	StartsFirst            bool   // web declines downtime
 	IsOpened               bool   // it has 'x-corebox: {confined: false}'
 	NetworkMode            string // of cron
@@ -147,6 +148,9 @@ func load() error {
 	for at, s := range loaded.Services {
 		if f.HasUploads && (s.Name == "web" || s.Name == "cron") {
 			loaded.Services[at] = withVolume(s, request.Group, "uploads", s.Name)
+		}
+		if f.UploadsOn != "" && s.Name != "db" {
+			loaded.Placements[at].Constraints, _ = rollout.ParseSelector(project.NameLabel + "=" + f.UploadsOn) // it is valid
 		}
 	}
 	return json.NewEncoder(os.Stdout).Encode(loaded)

@@ -14,6 +14,7 @@ import (
 	"github.com/corebox-os/corebox/pkg/box/datarecord"
 	"github.com/corebox-os/corebox/pkg/cluster/registry"
 	"github.com/corebox-os/corebox/pkg/control/rollout"
+	"github.com/corebox-os/corebox/pkg/model/project"
 )
 
 // This file reads the facts of `nodectl install --restore`.
@@ -57,7 +58,7 @@ func (p *Procedure) restoreFacts() succession.RestoreFacts {
 		records[name] = g.Places
 	}
 	return succession.RestoreFacts{
-		SavedID: p.from.Cluster.ID, SavedTime: p.from.Snapshot.Time, IsRehearsal: p.options.IsRehearsal, Answering: p.answering,
+		SavedID: p.from.Cluster.ID, SavedTime: p.from.Snapshot.Time, IsRehearsal: p.options.IsRehearsal, As: p.options.As, Answering: p.answering,
 		Groups: map[string]succession.GroupState{}, Records: records, WithoutDisks: p.withoutDisks,
 	}
 }
@@ -102,6 +103,7 @@ func (p *Procedure) planRestore(ctx context.Context) (err error) {
 	if isFirst {
 		now := time.Now().UTC()
 		p.journal.Recovery = savedcluster.Recovery{Cluster: f.SavedID, Snapshot: p.from.Snapshot.ID, Time: now, Replaces: p.from.descent(now), IsRehearsal: f.IsRehearsal}
+		p.journal.As = f.As
 	}
 	to, err := p.successor()
 	if err != nil {
@@ -145,7 +147,7 @@ func (p *Procedure) successor() (plan.Successor, error) {
 	}
 	return plan.Successor{
 		Name: name, Architecture: p.options.Architecture, Labels: node.Labels,
-		KeepsLabels: p.journal.HasBase, HasPeers: len(nodes) > 1, Back: map[string]bool{},
+		KeepsLabels: p.journal.HasBase, HasPeers: len(nodes) > 1 && p.options.As == "", Back: map[string]bool{},
 	}, nil
 }
 
@@ -158,9 +160,18 @@ func (p *Procedure) readGroupState(name string) succession.GroupState {
 	latest, run := groups.Groups[name].Latest(), groups.Rollouts[name]
 	state.IsRolling = !latest.Is(run.Target) || run.Phase == rollout.Rolling
 	state.IsDeleted = latest.Number > 0 && latest.Digest == ""
-	state.Owes, state.IsUnrestored = len(groups.Unpaid(name)) > 0, slices.Contains(p.unrestored, name)
+	isStranded := func(s project.Placement) bool { return s.DataNode.Node == p.options.As && groups.IsLost(s.DataNode) }
+	state.Owes = len(p.unpaid(name)) > 0 || slices.ContainsFunc(now.Services, isStranded)
+	state.IsUnrestored = slices.Contains(p.unrestored, name)
 	state.IsIdle = state.HasRevision && len(now.Services) == 0 && !slices.ContainsFunc(slices.Collect(maps.Values(groups.Nodes)), selects)
 	return state
+}
+
+// unpaid leaves out the debts that wait for the replacement of another node.
+func (p *Procedure) unpaid(name string) datarecord.Group {
+	debts := p.client.groups().Unpaid(name)
+	maps.DeleteFunc(debts, func(_ string, debt datarecord.Service) bool { return plan.IsAbsent(debt.Loss) && debt.Loss != p.Old.ID })
+	return debts
 }
 
 func (p *Procedure) restoreBase(ctx context.Context) error {

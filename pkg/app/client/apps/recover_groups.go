@@ -16,9 +16,11 @@ import (
 	"github.com/corebox-os/corebox/pkg/app/client/plan"
 	"github.com/corebox-os/corebox/pkg/app/client/run"
 	"github.com/corebox-os/corebox/pkg/app/client/succession"
+	"github.com/corebox-os/corebox/pkg/base/lists"
 	"github.com/corebox-os/corebox/pkg/box/datarecord"
 	"github.com/corebox-os/corebox/pkg/control/rollout"
 	"github.com/corebox-os/corebox/pkg/model/errcode"
+	"github.com/corebox-os/corebox/pkg/model/project"
 )
 
 // This file takes the groups of a recovery, each through the plan of any other verb.
@@ -48,6 +50,12 @@ func (p *Procedure) restoreGroup(ctx context.Context, step succession.Step) erro
 	if err := p.loadBlobs(ctx, g.Name); err != nil {
 		return err
 	}
+	if len(g.LostNodes) > 0 && c.groups().Rollouts[g.Name].Stable.Digest == "" {
+		err := c.runner().Writer.SetSaved(ctx, c.groups(), g)
+		if err != nil || p.readGroupState(g.Name).IsBack() { // otherwise it also has data on this node
+			return err
+		}
+	}
 	if p.readGroupState(g.Name).HasRevision {
 		g.KeepData(datarecord.Paid(g.Name, p.journal.Cluster, c.groups().Places))
 		g.KeepData(c.groups().Restored(ctx, g.Name)) // the node's receipt may be late
@@ -63,6 +71,21 @@ func (p *Procedure) restoreGroup(ctx context.Context, step succession.Step) erro
 	return err
 }
 
+// awaitedNodes returns the nodes of a lost fleet that have a config or a service which no other node has.
+func (c *Client) awaitedNodes(name string) (awaited []string) {
+	r := c.groups().InEffect(name)
+	if len(r.Services) == 0 {
+		r.Services = make([]project.Placement, 1) // a config goes by the selector alone
+	}
+	isBack := func(node string) bool { return !plan.IsAbsent(c.groups().Nodes[node].ID) }
+	for _, s := range r.Services {
+		if nodes := c.groups().NodesFor(r.Selector, s); !s.Once && !slices.ContainsFunc(nodes, isBack) {
+			awaited = lists.AppendNew(awaited, nodes...)
+		}
+	}
+	return awaited
+}
+
 // judgeAgain keeps a repeated command from calling an application back that does not work.
 func (c *Client) judgeAgain(ctx context.Context, name string) error {
 	if stopped := c.groups().InEffect(name).GivenUp; len(stopped) > 0 {
@@ -72,8 +95,11 @@ func (c *Client) judgeAgain(ctx context.Context, name string) error {
 	return c.judgeAsItIs(ctx, name)
 }
 
-// judgeAsItIs fails unless the services of the revision in effect work.
+// judgeAsItIs fails unless the services of the revision in effect work, or cannot work yet.
 func (c *Client) judgeAsItIs(ctx context.Context, name string) error {
+	if len(c.awaitedNodes(name)) > 0 {
+		return nil
+	}
 	change := &facts.Change{Intent: plan.Intent{Verb: plan.Restore, Application: name, Words: c.Words}}
 	if err := c.reader().ReadStates(ctx, change); err != nil {
 		return err

@@ -24,6 +24,7 @@ import (
 	"github.com/corebox-os/corebox/pkg/app/client/plan"
 	"github.com/corebox-os/corebox/pkg/app/client/succession"
 	"github.com/corebox-os/corebox/pkg/app/store/records"
+	"github.com/corebox-os/corebox/pkg/base/lists"
 	clusterevents "github.com/corebox-os/corebox/pkg/cluster/events"
 	"github.com/corebox-os/corebox/pkg/cluster/local"
 	"github.com/corebox-os/corebox/pkg/cluster/pki"
@@ -54,11 +55,12 @@ func (c *cluster) save() *SavedCluster {
 	setting := project.ClusterBackup{Backup: project.Backup{Schedule: "@daily", Repository: "s3:all", Image: new(image("restic", "1"))}, Password: "secret", SavesCluster: true}
 	c.put(layout.Backups, encode(setting.Public()))
 	c.put(layout.BackupsAccess, encode(setting))
-	c.put(layout.Live+"n1", encode(registry.Status{Compose: project.BaseAbility}))
+	node := lists.First(nodeNames, func(name string) bool { return c.nodes[name] != nil && !c.nodes[name].isDown })
+	c.put(layout.Live+node, encode(registry.Status{Compose: project.BaseAbility}))
 	ctx, end := context.WithTimeout(c.t.Context(), deadline)
 	defer end()
 	var file []byte
-	s := clustersaver.Saver{Root: local.Root(c.t.TempDir()), Store: c.store, Node: "n1", Log: storetest.Quiet()}
+	s := clustersaver.Saver{Root: local.Root(c.t.TempDir()), Store: c.store, Node: node, Log: storetest.Quiet()}
 	s.Call = func(_ context.Context, r transfer.Request) (transfer.Reply, error) {
 		if r.Cluster != nil {
 			file = r.Cluster.File
@@ -142,7 +144,11 @@ func (d *desk) Take(_ *Procedure, step succession.Step) error {
 
 // restoreWith returns the report's lines, and what makes the command fail.
 func restoreWith(ctx context.Context, client *Client, from *SavedCluster) (string, error) {
-	p, err := PlanRestore(from, RecoveryOptions{Node: "n2"}, nil)
+	return restoreTo(ctx, client, from, RecoveryOptions{Node: "n2"})
+}
+
+func restoreTo(ctx context.Context, client *Client, from *SavedCluster, o RecoveryOptions) (string, error) {
+	p, err := PlanRestore(from, o, nil)
 	if err != nil {
 		return "", err
 	}

@@ -54,7 +54,7 @@ func (c *Catalog) ReadApplication(ctx context.Context, name string, s plan.Sourc
 		return d, err
 	}
 	isPlaced := options.Selector != nil || p.hasPlacement()
-	if isPlaced && options.Selector == nil && d.OnlyNode() != "" { // a wider selector also widens what its deployers may do
+	if isPlaced && options.Selector == nil && d.declared().OnlyNode() != "" { // a wider selector also widens what its deployers may do
 		const format = "%s runs on %s alone, and the file now chooses nodes for its services; say which nodes it may use with x-corebox.selector, such as %q, or \"\" for all"
 		return d, fmt.Errorf(format, name, d.OnlyNode(), d.Selector)
 	}

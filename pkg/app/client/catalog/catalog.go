@@ -135,7 +135,7 @@ func (c *Catalog) Draft(name string, text []byte) Draft {
 		last = latest
 	}
 	d := Draft{Group: name, Text: text, Revision: rollout.Revision{Number: latest.Number + 1, Selector: last.Selector, Timeout: last.Timeout, Settle: last.Settle}}
-	d.Strategy, d.follows = c.strategyAfter(name, last), latest
+	d.Strategy, d.Declared, d.follows = c.strategyAfter(name, last), last.Declared, latest
 	if last.Number == 0 {
 		d.resetOptions()
 	}

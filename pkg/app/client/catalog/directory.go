@@ -257,7 +257,7 @@ func (c *Catalog) readDeclared(ctx context.Context, all *Directory, name string,
 	if err != nil {
 		return d, err
 	}
-	if options.Selector == nil && len(d.Selector) > 0 {
+	if options.Selector == nil && len(d.declared().Selector) > 0 {
 		return d, fmt.Errorf("%s has no selector, so the group would spread from %q to all nodes; give it one in x-corebox, or \"\" for all", s.Files[0], d.Selector)
 	}
 	if d.isConfig() && !project.IsManifest(d.Text) { // a key is the digest of its text, so an unchanged config needs no request

@@ -18,9 +18,11 @@ import (
 // This file chooses the nodes of a project that does not choose them itself.
 
 // OnlyNode returns the node of a draft whose selector is just that node's name, or "".
-func (d Draft) OnlyNode() string {
-	name, isByName := strings.CutPrefix(d.Selector.String(), project.NameLabel+"=")
-	if !isByName || len(d.Selector) > 1 {
+func (d Draft) OnlyNode() string { return nodeNamedBy(d.Selector) }
+
+func nodeNamedBy(selector rollout.Selector) string {
+	name, isByName := strings.CutPrefix(selector.String(), project.NameLabel+"=")
+	if !isByName || len(selector) > 1 {
 		return ""
 	}
 	return name
@@ -30,6 +32,9 @@ func (d Draft) OnlyNode() string {
 func (c *Catalog) onNode(d Draft, node string) (_ Draft, err error) {
 	if _, exists := c.Nodes[node]; !exists {
 		return d, registry.UnknownError(node)
+	}
+	if d.declared().OnlyNode() == node { // so nothing stands in for it any more
+		d.Declared = nil
 	}
 	d.Selector, err = rollout.ParseSelector(project.NameLabel + "=" + node)
 	return d, err
@@ -81,7 +86,11 @@ func (c *Catalog) Pin(p *Project, names []string, to string) error {
 		return err
 	}
 	for _, name := range names {
-		p.Manifest.Services[p.Index(name)].Constraints = only
+		e := &p.Manifest.Services[p.Index(name)]
+		if isLost := len(c.matching(p.Draft, e.Constraints)) == 0; isLost {
+			p.Draft.remember(name, e.Constraints, nil)
+		}
+		e.Constraints = only
 	}
 	p.Draft.Text = p.Manifest.Encode()
 	return nil
@@ -127,6 +136,9 @@ func (c *Catalog) repin(p *Project, names []string, to string) (err error) {
 		if slices.Equal(p.Manifest.Services[i].Constraints, p.Draft.Selector) { // from a restore
 			p.Manifest.Services[i].Constraints = nil
 		}
+	}
+	if isLost := len(c.matching(p.Draft, nil)) == 0; isLost {
+		p.Draft.remember(ofGroup, p.Draft.Selector, nil)
 	}
 	p.Draft.Text = p.Manifest.Encode()
 	p.Draft, err = c.onNode(p.Draft, to)

@@ -26,12 +26,14 @@ func (c *Catalog) Place(ctx context.Context, d Draft) (Draft, error) {
 		if !d.Consents.IsZero() {
 			return d, fmt.Errorf("options for the data of services, such as --empty-volumes, are for Compose projects, and group %s is none", d.Group)
 		}
+		c.keepReplacements(&d, nil)
 		return d, nil
 	}
 	m, err := project.ParseManifest(d.Text)
 	if err != nil {
 		return d, err
 	}
+	c.keepReplacements(&d, m.Services)
 	p := c.definitions(d.Group)
 	if err := p.loadSalt(ctx); err != nil {
 		return d, err

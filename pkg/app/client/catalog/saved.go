@@ -1,6 +1,7 @@
 package catalog
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"maps"
@@ -18,6 +19,8 @@ import (
 
 // This file drafts the groups of a lost cluster.
 
+const noteOfSaved = "revision %d of the lost cluster"
+
 // IsRehearsal is false if the store does not tell, which the verb's next read reports.
 func (c *Catalog) IsRehearsal(ctx context.Context) bool {
 	is, err := records.IsRehearsal(ctx, c.snapshot)
@@ -28,14 +31,18 @@ func (c *Catalog) IsRehearsal(ctx context.Context) bool {
 // the owner's unchanged project then finds nothing to change.
 func (c *Catalog) DraftSaved(ctx context.Context, g *plan.GroupRecovery, node string) (Draft, error) {
 	d := c.Draft(g.Name, g.Document)
-	d.Selector, d.Timeout, d.Settle = g.Selector, g.Revision.Timeout, g.Revision.Settle
+	d.Selector, d.Declared, d.Timeout, d.Settle = g.Revision.Selector, g.Revision.Declared, g.Revision.Timeout, g.Revision.Settle
+	if !slices.Equal(g.Selector, d.Selector) {
+		d.remember(ofGroup, d.Selector, c.matching(d, nil))
+		d.Selector = g.Selector
+	}
 	strategy := g.Revision.Strategy
 	strategy.Parallel, strategy.Hold = max(strategy.Parallel, 1), nil // the held nodes are lost
 	if c.Nodes[node].Labels[strategy.ByLabel] == "" {                 // the plan has a note
 		strategy.ByLabel = ""
 	}
 	d.Strategy = strategy
-	d.Note = fmt.Sprintf("revision %d of the lost cluster", g.Revision.Number)
+	d.Note = fmt.Sprintf(noteOfSaved, g.Revision.Number)
 	if !g.IsApplication() {
 		return d, nil
 	}
@@ -56,15 +63,51 @@ func (c *Catalog) DraftSaved(ctx context.Context, g *plan.GroupRecovery, node st
 		e := &p.Manifest.Services[i]
 		e.DataNode = project.DataNode{}
 		if slices.Contains(g.Pinned, e.Name) {
+			p.Draft.remember(e.Name, e.Constraints, c.matching(d, e.Constraints))
 			e.Constraints = byName
 		}
 	}
 	if len(g.Held) > 0 {
 		return c.rewrite(ctx, p, g.Held, stop)
 	}
-	d.Text = p.Manifest.Encode()
-	d.Digest = rollout.Digest(d.Text)
-	return d, nil
+	p.Draft.Text = p.Manifest.Encode()
+	p.Draft.Digest = rollout.Digest(p.Draft.Text)
+	return p.Draft, nil
+}
+
+// SetSaved stores a group as the lost cluster had it, with its rollout done: no node could try it, because its nodes are lost.
+// A service with data stays tied to the machine that had the data, so it runs nowhere until it is restored. It refreshes c.
+func (w Writer) SetSaved(ctx context.Context, c *Catalog, g *plan.GroupRecovery) error {
+	d := c.Draft(g.Name, g.Document)
+	if g.IsApplication() {
+		m, err := project.ParseManifest(g.Document)
+		if err != nil {
+			return err
+		}
+		d.Text = m.WithoutConsents().Encode()
+		if err := c.definitions(g.Name).takeSaved(ctx, g.Definitions); err != nil {
+			return err
+		}
+	}
+	saved := g.Revision
+	saved.Number, saved.Digest, saved.Note = d.Number, rollout.Digest(d.Text), fmt.Sprintf(noteOfSaved, g.Revision.Number)
+	saved.Together, saved.Strategy.Hold = nil, nil
+	d.Revision, d.Cause.CopyOf = saved, g.CopyOf
+	definitions, err := w.storeDefinitions(ctx, c, d)
+	if err != nil {
+		return err
+	}
+	writes, _, err := c.writesOf(ctx, d)
+	if err != nil {
+		return err
+	}
+	writes = append(writes, keys.Rollouts.At(g.Name).Put(rollout.Rollout{Target: saved, Stable: saved, Phase: rollout.Done}))
+	for task, record := range g.LostBackups {
+		writes = append(writes, task.Put(record.Node, record))
+	}
+	conditions := slices.Concat(definitions.conditions, c.noneChanged())
+	err = w.commit(records.WithRevision(ctx, saved), "store group "+g.Name, conditions, slices.Concat(writes, definitions.writes)...)
+	return cmp.Or(err, c.Refresh(ctx))
 }
 
 // takeSaved fails if an attempt from other files has given the group another salt.

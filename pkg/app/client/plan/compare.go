@@ -41,7 +41,7 @@ func Compare(now, wanted State) (plans []ServicePlan) {
 			p.Changes = append(differences(old.Service, s.Service), moves(old.Nodes, s.Nodes)...)
 			p.Emptied = emptied(old.Service, s.Service)
 		}
-		if runs(now, wanted, s) {
+		if migratesNow(now, wanted, s) {
 			p.Changes = append(p.Changes, "runs")
 		}
 		plans = append(plans, p)
@@ -54,8 +54,8 @@ func Compare(now, wanted State) (plans []ServicePlan) {
 	return plans
 }
 
-// runs reports whether a service is a migration that runs for the wanted revision.
-func runs(now, wanted State, s Service) bool {
+// migratesNow reports whether a service is a migration that runs for the wanted revision.
+func migratesNow(now, wanted State, s Service) bool {
 	return s.Once && !s.IsSkipped && wanted.Revision.Digest != now.Revision.Digest
 }
 

@@ -191,7 +191,7 @@ func (p Plan) StartsProxyLast() bool {
 func mayChangeData(f Facts) bool {
 	return len(f.Arrivals) > 0 || slices.ContainsFunc(f.Wanted.Services, func(wanted Service) bool {
 		now, _ := f.Now.Find(wanted.Name)
-		return now.ImageDigest() != wanted.ImageDigest() || runs(f.Now, f.Wanted, wanted)
+		return now.ImageDigest() != wanted.ImageDigest() || migratesNow(f.Now, f.Wanted, wanted)
 	})
 }
 

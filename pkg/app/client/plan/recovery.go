@@ -8,7 +8,9 @@ import (
 	"time"
 
 	"github.com/corebox-os/corebox/pkg/app/backup/transfer"
+	"github.com/corebox-os/corebox/pkg/app/runs"
 	"github.com/corebox-os/corebox/pkg/base/lists"
+	"github.com/corebox-os/corebox/pkg/box/datarecord"
 	"github.com/corebox-os/corebox/pkg/cluster/registry"
 	"github.com/corebox-os/corebox/pkg/control/rollout"
 	"github.com/corebox-os/corebox/pkg/model/project"
@@ -37,9 +39,9 @@ type LostCluster struct {
 
 // A LostNode is a node of a LostCluster.
 type LostNode struct {
-	Name, Architecture string
-	Labels             registry.Labels
-	IsReplica          bool
+	Name, Architecture, MachineID string
+	Labels, Granted               registry.Labels
+	IsReplica                     bool
 }
 
 // A SavedGroup is the revision that a group of a LostCluster had in effect.
@@ -52,6 +54,7 @@ type SavedGroup struct {
 	CopyOf      string            // see project.Cause
 	Images      []PulledImage
 	Restored    map[string]string // the Sources of that Cause
+	Places      datarecord.Group
 }
 
 // A SnapshotList is the content of a repository, or the failure to read it.
@@ -66,6 +69,8 @@ type Successor struct {
 	Labels             registry.Labels
 	// KeepsLabels says that the node gets no further labels, because an earlier run has chosen them.
 	KeepsLabels bool
+	// TakesOnePlace says that it gets only what the lost node with its name had.
+	TakesOnePlace bool
 	// HasPeers says that its cluster has other nodes by now.
 	HasPeers bool
 	// IsRehearsal leaves out the configs for nodes, whose units cannot be kept from the outside.
@@ -84,6 +89,8 @@ type Recovery struct {
 	// Reselected names the secrets whose selectors cannot match the node. They get RestoredLabel as their selector.
 	Reselected []string
 	Groups     []*GroupRecovery // each AFTER the groups that it needs, unless it has Held services
+	// Others are the lost nodes whose place the node does not take.
+	Others []registry.Node
 
 	hasKubernetes bool
 	gaps          []string
@@ -103,7 +110,13 @@ type GroupRecovery struct {
 
 	Selector rollout.Selector
 	Pinned   []string // the services whose constraints give way to the node's name
-	IsIdle   bool     // it is a config that no node had, and that this node does not get either
+	IsIdle   bool     // this node gets nothing of it: it is a config that no node had, or only LostNodes had it
+
+	// LostNodes names those of the Others that had the config, or a service, which this node does not get.
+	// LostDebts and LostBackups are for such services. The other fields leave them out.
+	LostNodes   []string
+	LostDebts   datarecord.Group
+	LostBackups map[runs.Task]runs.Record
 
 	Sources   []DataSource
 	Writers   []string // the services that have snapshots of undeclared mounts
@@ -129,15 +142,24 @@ type GroupRecovery struct {
 }
 
 // PlanRecovery fails only for options that name nothing. Whatever is wrong with one group is that group's Obstacle.
-func PlanRecovery(lost LostCluster, to Successor) (Recovery, error) {
-	c := Recovery{Node: to.Name, hasKubernetes: lost.HasKubernetes, gaps: lost.Gaps}
+func PlanRecovery(lost LostCluster, to Successor) (c Recovery, err error) {
+	c = Recovery{Node: to.Name, hasKubernetes: lost.HasKubernetes, gaps: lost.Gaps}
 	lost.Nodes = slices.Concat(lost.Nodes, lost.formerNodes())
+	c.Others, err = lost.leftBy(to)
+	if err != nil {
+		return Recovery{}, err
+	}
 	for _, g := range lost.Groups {
 		if to.IsRehearsal && !project.IsManifest(g.Document) {
 			c.unrehearsed = append(c.unrehearsed, g.Name)
 			continue
 		}
-		c.Groups = append(c.Groups, newGroupRecovery(lost, g, to))
+		r := newGroupRecovery(lost, g, to)
+		r.inheritBackups(lost)
+		if to.TakesOnePlace {
+			r.leaveToOthers(lost, to.Name)
+		}
+		c.Groups = append(c.Groups, r)
 	}
 	slices.SortFunc(c.Groups, func(a, b *GroupRecovery) int { return cmp.Or(a.rank()-b.rank(), strings.Compare(a.Name, b.Name)) })
 	if err := c.checkChoices(lost, to); err != nil {
@@ -161,7 +183,7 @@ func PlanRecovery(lost LostCluster, to Successor) (Recovery, error) {
 	c.holdUpClients()
 	for _, r := range c.Groups {
 		r.Migrates = c.mustMigrate(r)
-		if label := r.Revision.Strategy.ByLabel; label != "" && !r.IsBack && to.Labels[label]+c.Labels[label] == "" {
+		if label := r.Revision.Strategy.ByLabel; label != "" && !r.IsBack && len(r.LostNodes) == 0 && to.Labels[label]+c.Labels[label] == "" {
 			r.notef("it loses the option --by-label %s, because %s lacks that label; set it again when your nodes have it", label, to.Name)
 		}
 	}
@@ -171,18 +193,15 @@ func PlanRecovery(lost LostCluster, to Successor) (Recovery, error) {
 // formerNodes returns the nodes that only the groups name: a removed one, or one of the cluster that a pending group is from.
 func (l LostCluster) formerNodes() (all []LostNode) {
 	for _, g := range l.Groups {
-		var names []string
+		named := lists.Map(g.Revision.Services, func(p project.Placement) project.DataNode { return p.DataNode })
 		name, isByName := strings.CutPrefix(g.Revision.Selector.String(), project.NameLabel+"=")
 		if isByName && len(g.Revision.Selector) == 1 && project.IsManifest(g.Document) {
-			names = append(names, name)
+			named = append(named, project.DataNode{Node: name})
 		}
-		for _, s := range g.Revision.Services {
-			names = append(names, s.DataNode.Node)
-		}
-		for _, name := range names {
-			isKnown := slices.ContainsFunc(slices.Concat(l.Nodes, all), func(n LostNode) bool { return n.Name == name })
-			if name != "" && !isKnown {
-				all = append(all, LostNode{Name: name})
+		for _, one := range named {
+			isKnown := slices.ContainsFunc(slices.Concat(l.Nodes, all), func(n LostNode) bool { return n.Name == one.Node })
+			if one.Node != "" && !isKnown {
+				all = append(all, LostNode{Name: one.Node, MachineID: one.Machine})
 			}
 		}
 	}
@@ -264,7 +283,11 @@ func (c Recovery) checkChoices(lost LostCluster, to Successor) error {
 		if r == nil || !r.IsApplication() {
 			return fmt.Errorf("--empty-volumes takes APPLICATION or APPLICATION/SERVICE, and the saved cluster has no application %q", name)
 		}
-		if hasService && !slices.Contains(project.NamesOf(r.services), service) {
+		isHere := slices.Contains(project.NamesOf(r.services), service)
+		if r.IsIdle || !isHere && len(r.nodes[service]) > 0 {
+			return fmt.Errorf("--empty-volumes: %s was not on %s; give that option to 'nodectl replace --lost' for its node", choice, to.Name)
+		}
+		if hasService && !isHere {
 			return fmt.Errorf("--empty-volumes: %s has no service %q", name, service)
 		}
 	}

@@ -31,16 +31,19 @@ type DataSource struct {
 	has []string // the places of data
 }
 
-func (r *GroupRecovery) chooseData(lost LostCluster, to Successor) {
-	if r.Name == project.ProxyGroup { // which gets its certificates anew
-		return
-	}
+func (r *GroupRecovery) inheritBackups(lost LostCluster) {
 	for _, s := range r.services {
 		if len(s.UndeclaredMounts()) > 0 && s.DeclaredTasks.Backup == nil && len(r.sourcesOf(lost, s)) > 0 {
 			r.Writers = append(r.Writers, s.Name)
 		}
 	}
 	r.services = project.Inherit(r.Name, r.services, &lost.Backups, r.Writers...)
+}
+
+func (r *GroupRecovery) chooseData(lost LostCluster, to Successor) {
+	if r.Name == project.ProxyGroup { // which gets its certificates anew
+		return
+	}
 	r.chooseBackup(lost, to)
 	if slices.ContainsFunc(r.Sources, func(from DataSource) bool { return from.Time.Before(r.Revision.Time) && from.IsOutdated }) {
 		r.notef("its data is older than its definitions of %s, so the migrations that have changed run%s", r.Revision.Time.UTC().Format(time.RFC3339), r.riskOfDump())
@@ -193,8 +196,8 @@ func (c Recovery) mustMigrate(r *GroupRecovery) bool {
 	})
 }
 
-// oldest returns the time of the oldest data that a group gets, or the zero value.
-func (r *GroupRecovery) oldest() time.Time {
+// Oldest returns the time of the oldest data that a group gets, or the zero value.
+func (r *GroupRecovery) Oldest() time.Time {
 	if len(r.Sources) == 0 {
 		return time.Time{}
 	}

@@ -5,13 +5,14 @@ import (
 	"maps"
 	"slices"
 
+	"github.com/corebox-os/corebox/pkg/base/lists"
 	"github.com/corebox-os/corebox/pkg/cluster/registry"
 	"github.com/corebox-os/corebox/pkg/control/rollout"
 	"github.com/corebox-os/corebox/pkg/model/project"
 )
 
-// This file fits the selectors and constraints of several nodes on one. The node gets labels where that is enough, because a
-// selector that stays as it was also fits the owner's files at the next deploy.
+// This file fits the selectors and constraints of several nodes on one. The node gets labels where that is enough. Any other
+// selector gives way to the node's name, and package catalog keeps it so while the owner's files have that selector.
 
 // RestoredLabel is granted with the value "true" if a secret needs it. The selector of a secret cannot name a node.
 const RestoredLabel = "restored"
@@ -31,30 +32,26 @@ func (c *Recovery) fit(lost LostCluster, to Successor) error {
 	maps.Copy(node.Labels, to.Labels)
 	c.Labels = registry.Labels{}
 	if !to.KeepsLabels {
-		c.chooseLabels(lost, node)
-		c.reselectSecrets(lost, node)
+		taken := lost
+		if to.TakesOnePlace {
+			taken.Nodes = lists.Filter(lost.Nodes, func(n LostNode) bool { return n.Name == to.Name })
+		}
+		c.chooseLabels(taken, node)
+		c.reselectSecrets(taken, node)
 	}
 	for _, r := range c.Groups {
-		r.fit(lost, node.facts(), byName, to)
+		if !r.IsIdle {
+			r.fit(lost, node.facts(), byName, to)
+		}
 	}
 	return nil
 }
 
-// chooseLabels adds to the node each label of the lost nodes that does no harm, with the value that most selectors need.
+// chooseLabels adds to the node each label of the lost nodes that does no harm. It gets all labels of a lost node with its
+// name, because a corebox.yaml may give it those. The nodes with most secrets come next, because no node stands in for a secret.
 func (c *Recovery) chooseLabels(lost LostCluster, node LostNode) {
-	values := map[string][]string{}
-	for _, n := range lost.Nodes {
-		for key, value := range n.Labels {
-			values[key] = append(values[key], value)
-		}
-	}
-	selectors := slices.Collect(maps.Values(lost.Secrets))
-	for _, r := range c.Groups {
-		selectors = append(selectors, r.Selector)
-		for _, e := range r.manifest.Services {
-			selectors = append(selectors, e.Constraints)
-		}
-	}
+	ofSecrets := slices.Collect(maps.Values(lost.Secrets))
+	selectors := slices.Concat(ofSecrets, lists.Map(c.Groups, func(r *GroupRecovery) rollout.Selector { return r.Selector }))
 	// misfits counts the selectors that have matched and would not, or the reverse.
 	misfits := func() (count int) {
 		for _, selector := range selectors {
@@ -64,27 +61,24 @@ func (c *Recovery) chooseLabels(lost LostCluster, node LostNode) {
 		}
 		return count
 	}
-	for _, key := range slices.Sorted(maps.Keys(values)) {
-		if _, isGiven := node.Labels[key]; isGiven || len(node.Labels) >= registry.MaxLabels-1 { // one is for RestoredLabel
-			continue
-		}
-		node.Labels[key], c.Labels[key] = values[key][0], values[key][0]
+	namesake := lists.First(lost.Nodes, func(n LostNode) bool { return n.Name == node.Name })
+	secretsOf := func(n LostNode) int {
+		return lists.Count(ofSecrets, func(s rollout.Selector) bool { return s.Matches(n.Labels) })
 	}
-	// A selector may need several labels, so this starts with all, and then changes or drops one at a time.
-	for _, key := range slices.Sorted(maps.Keys(c.Labels)) {
-		fewest := misfits()
-		for _, value := range values[key] {
-			node.Labels[key] = value
-			if count := misfits(); count < fewest {
-				fewest, c.Labels[key] = count, value
+	bySecrets := slices.SortedStableFunc(slices.Values(lost.Nodes), func(a, b LostNode) int { return secretsOf(b) - secretsOf(a) })
+	for _, n := range append([]LostNode{namesake}, bySecrets...) {
+		for _, key := range slices.Sorted(maps.Keys(n.Labels)) {
+			if _, isGiven := node.Labels[key]; isGiven || len(node.Labels) >= registry.MaxLabels-1 { // one is for RestoredLabel
+				continue
 			}
+			before := misfits()
+			node.Labels[key] = n.Labels[key]
+			if n.Name != node.Name && misfits() > before {
+				delete(node.Labels, key)
+				continue
+			}
+			c.Labels[key] = n.Labels[key]
 		}
-		delete(node.Labels, key)
-		if misfits() < fewest {
-			delete(c.Labels, key)
-			continue
-		}
-		node.Labels[key] = c.Labels[key]
 	}
 }
 
@@ -117,18 +111,19 @@ func (r *GroupRecovery) fit(lost LostCluster, facts registry.Labels, byName roll
 	if !saved.Matches(facts) || to.HasPeers && !r.isForEveryNode() {
 		r.Selector = byName
 	}
-	isByName := slices.ContainsFunc(lost.Nodes, func(n LostNode) bool { return saved.String() == project.NameLabel+"="+n.Name })
-	switch {
-	case slices.Equal(r.Selector, saved), isByName, r.Name == project.ProxyGroup: // no file has the selector of those
-	case len(saved) == 0:
-		r.notef("it gets the selector %q, because the cluster has other nodes by now; add that to its x-corebox before the next deploy", byName)
-	default:
-		r.notef("its selector %q becomes %q; if your files have that selector, change it before the next deploy", saved, byName)
+	if !slices.Equal(r.Selector, saved) && r.Name != project.ProxyGroup {
+		r.notef("%s stands in for its selector %q, until another node matches that", to.Name, saved)
 	}
 	for _, e := range r.manifest.Services {
-		if !e.Constraints.Matches(facts) {
+		isRival := func(n LostNode) bool {
+			return n.Name != to.Name && r.Selector.Matches(n.facts()) && e.Constraints.Matches(n.facts())
+		}
+		switch {
+		case !e.Constraints.Matches(facts):
 			r.Pinned = append(r.Pinned, e.Name)
-			r.notef("service %s runs on %s, which does not match its constraints (%s); if your files have them, change them before the next deploy", e.Name, to.Name, e.Constraints)
+			r.notef("%s stands in for the constraints %q of service %s, until another node matches them", to.Name, e.Constraints, e.Name)
+		case to.TakesOnePlace && e.DataNode.Node != "" && slices.ContainsFunc(lost.Nodes, isRival): // no data tells those nodes apart yet
+			r.Pinned = append(r.Pinned, e.Name)
 		}
 	}
 }

@@ -12,6 +12,7 @@ import (
 
 	"github.com/corebox-os/corebox/pkg/app/backup/backupset"
 	"github.com/corebox-os/corebox/pkg/app/backup/transfer"
+	"github.com/corebox-os/corebox/pkg/app/runs"
 	"github.com/corebox-os/corebox/pkg/cluster/registry"
 	"github.com/corebox-os/corebox/pkg/control/rollout"
 	"github.com/corebox-os/corebox/pkg/model/project"
@@ -160,12 +161,57 @@ func TestARecoveryFitsSeveralNodesOnOne(t *testing.T) {
 	}
 	require.Equal(t, []string{"worker"}, c.Find("wide").Pinned)
 	require.True(t, c.Find("unused").IsIdle)
-	require.Empty(t, c.Find("named").Notes, "no file has that selector")
-	require.Contains(t, strings.Join(c.Notes(), "\n"), `tuning: its selector "role=db" becomes`)
+	require.Contains(t, strings.Join(c.Notes(), "\n"), `tuning: new stands in for its selector "role=db"`)
+
+	delete(l.Secrets, "web")
+	require.Empty(t, l.plan().Reselected, "the labels of n2 come first")
+	l.to.Name = "n1"
+	require.Equal(t, "web", l.plan().Labels["role"], "a corebox.yaml would give it that")
 
 	l.to.IsRehearsal = true
 	require.Nil(t, l.plan().Find("tuning"))
 	require.Contains(t, strings.Join(l.plan().Notes(), "\n"), "cannot confine their units: tuning, unused")
+}
+
+func TestANodeTakesOnlyOnePlace(t *testing.T) {
+	l := newLoss(t)
+	l.to.Name, l.to.TakesOnePlace = "n1", true
+	l.app("shop", "", service("web", "1").mounting("files", "/data"), service("db", "1").mounting("rows", "/data", "later", "/later").on("n2"))
+	l.app("blog", "role=db", storeWith("posts").on("n2"))
+	l.config("tuning", "role=db", "same")
+	l.config("front", "role=web", "same")
+	l.Secrets = map[string]rollout.Selector{"db": l.selector("role=db")}
+	l.save("web", "shop", "web", 1, 3)
+	l.save("db", "shop", "db", 1, 3)
+	c := l.plan()
+
+	require.Equal(t, registry.Labels{"role": "web", "zone": "a"}, c.Labels)
+	require.Empty(t, c.Reselected)
+	require.Empty(t, c.Left(), "what the others lack is for their replacement")
+	require.Equal(t, []registry.Node{{Name: "n2", ID: "lost-n2", Labels: l.Nodes[1].Labels}}, c.Others)
+	require.Equal(t, [][]string{
+		{"front", "config for nodes", "none", "comes back"},
+		{"tuning", "config for nodes", "none", "is left to n2"},
+		{"blog", "application", "on a lost node", "is left to n2"},
+		{"shop", "application", "2 hours old (2026-05-01T13:00:00Z); on a lost node", "comes back in part, and the rest is left to n2"},
+	}, c.Rows(deployedAt().Add(3 * time.Hour))[1:])
+
+	shop := c.Find("shop")
+	require.Equal(t, []string{"web"}, sourcesOf(shop))
+	require.Equal(t, []string{"web"}, shop.Pinned, "n2 matches it too")
+	require.Equal(t, "lost-n2", shop.LostDebts["db"].Loss)
+	record := shop.LostBackups[runs.Task{Group: "shop", Service: "db"}]
+	require.True(t, record.Has("/backups/shop", "the volume rows", nil))
+	require.False(t, record.Has("/backups/shop", "the volume later", nil), "it would start empty unasked")
+
+	for _, choice := range []string{"blog", "shop/db"} {
+		l.to.EmptyVolumes = []string{choice}
+		_, err := PlanRecovery(l.LostCluster, l.to)
+		require.ErrorContains(t, err, choice+" was not on n1")
+	}
+	l.to.Name = "n3"
+	_, err := PlanRecovery(l.LostCluster, l.to)
+	require.ErrorContains(t, err, `has no node "n3", but n1 n2`)
 }
 
 func TestARecoveryNamesWhatCannotShareANode(t *testing.T) {

@@ -7,7 +7,10 @@ import (
 	"strings"
 	"time"
 
+	"github.com/corebox-os/corebox/pkg/base/lists"
 	"github.com/corebox-os/corebox/pkg/base/size"
+	"github.com/corebox-os/corebox/pkg/cluster/registry"
+	"github.com/corebox-os/corebox/pkg/control/rollout"
 	"github.com/corebox-os/corebox/pkg/model/project"
 )
 
@@ -30,11 +33,14 @@ func (r *GroupRecovery) describeData(now time.Time) string {
 		for _, from := range r.Sources {
 			bytes += from.Bytes()
 		}
-		text := fmt.Sprintf("%s old (%s)", describeAge(now.Sub(r.oldest())), r.oldest().UTC().Format(time.RFC3339))
+		text := fmt.Sprintf("%s old (%s)", describeAge(now.Sub(r.Oldest())), r.Oldest().UTC().Format(time.RFC3339))
 		if bytes > 0 {
 			text += ", " + size.Human(uint64(bytes))
 		}
 		phrases = append(phrases, text)
+	}
+	if len(r.LostDebts) > 0 {
+		phrases = append(phrases, "on a lost node")
 	}
 	if len(r.unsaved) > 0 {
 		phrases = append(phrases, cmp.Or(r.unknown, "no backup of "+strings.Join(r.unsaved, ", ")))
@@ -59,10 +65,14 @@ func (c Recovery) describeFate(r *GroupRecovery) string {
 	switch {
 	case r.IsRemoved:
 		return "was removed"
-	case r.IsBack:
-		return "is back"
 	case r.Obstacle != "":
 		return "stays away"
+	case len(r.LostNodes) > 0 && r.IsIdle:
+		return "is left to " + rollout.Some(r.LostNodes)
+	case r.IsBack:
+		return "is back"
+	case len(r.LostNodes) > 0:
+		return "comes back in part, and the rest is left to " + rollout.Some(r.LostNodes)
 	case r.IsIdle:
 		return "comes back, on no node"
 	case len(conditions) > 0:
@@ -119,8 +129,11 @@ func (c Recovery) Notes() (all []string) {
 	return slices.Concat(all, c.imageNotes(), c.Omissions())
 }
 
-// Omissions returns a sentence for each part of the lost cluster that the saved one does not have.
+// Omissions returns a sentence for each part of the lost cluster that the recovery does not bring back.
 func (c Recovery) Omissions() (all []string) {
+	if names := lists.Map(c.Others, func(n registry.Node) string { return n.Name }); len(names) > 0 {
+		all = append(all, "the other nodes ("+rollout.Some(names)+") count as lost, until you bring each back with 'nodectl replace --lost NODE root@HOST --name NODE'")
+	}
 	for _, gap := range c.gaps {
 		all = append(all, "the saved cluster is incomplete, and an earlier --snapshot may not be: "+gap)
 	}
@@ -132,6 +145,9 @@ func (c Recovery) Omissions() (all []string) {
 
 // Domains returns the sorted hosts of the applications that do not stay away. Their DNS records have to lead to the node.
 func (c Recovery) Domains() (hosts []string) {
+	if proxy := c.Find(project.ProxyGroup); proxy != nil && proxy.IsIdle { // another node gets it
+		return nil
+	}
 	for _, r := range c.Groups {
 		for _, route := range r.Revision.Routes {
 			if r.Obstacle == "" && !r.IsRemoved && r.Name != project.ProxyGroup {

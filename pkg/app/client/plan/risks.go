@@ -316,7 +316,7 @@ func whyIrreversible(f Facts, wanted Service) string {
 	if f.isPlanned(wanted) {
 		return ""
 	}
-	if runs(f.Now, f.Wanted, wanted) {
+	if migratesNow(f.Now, f.Wanted, wanted) {
 		return "it is a migration"
 	}
 	last, exists := f.last().Find(wanted.Name)

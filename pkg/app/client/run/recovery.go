@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"maps"
+	"net/netip"
 	"slices"
 	"time"
 
@@ -71,6 +72,9 @@ func (r Runner) RestoreBase(ctx context.Context, from savedcluster.Cluster, sett
 			return err
 		}
 	}
+	if err := r.restoreOthers(ctx, p); err != nil {
+		return fmt.Errorf("cannot record the other lost nodes: %w", err)
+	}
 	for _, name := range slices.Sorted(maps.Keys(from.Secrets)) {
 		if err := r.restoreSecret(ctx, from, name, slices.Contains(p.Reselected, name)); err != nil {
 			return fmt.Errorf("cannot restore the secret %s: %w", name, err)
@@ -87,6 +91,27 @@ func (r Runner) RestoreBase(ctx context.Context, from savedcluster.Cluster, sett
 	}
 	setting.SavesCluster = true
 	return r.Writer.SetBackups(ctx, r.groups(), &setting)
+}
+
+// restoreOthers makes them members that are down. Their journals keep their labels if somebody removes them.
+// They get addresses that lead nowhere, because a new server may have an old address, and so does the real cluster beside a rehearsal.
+func (r Runner) restoreOthers(ctx context.Context, p plan.Recovery) error {
+	address := netip.MustParseAddr("240.0.0.0") // reserved by RFC 1112
+	if r.groups().Nodes[p.Node].Address.Is6() {
+		address = netip.MustParseAddr("100::") // discarded by RFC 6666
+	}
+	for _, n := range p.Others {
+		address = address.Next()
+		n.Address = address
+		journal := keyspace.Key[succession.CommandJournal](succession.ReplaceLost.JournalKey(n.Name))
+		if err := journal.Create(ctx, r.Status.Store, succession.CommandJournal{Lost: n}); err != nil {
+			return err
+		}
+		if err := registry.Nodes.At(n.Name).Create(ctx, r.Status.Store, n); err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
 // restoreEvents does not let a damaged list hold up the applications.

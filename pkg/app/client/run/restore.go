@@ -198,7 +198,7 @@ func (r *restore) afterFailure(ctx context.Context, failure error) error {
 		return fmt.Errorf("%w; %s shows how the restore has ended, and %s takes it back", failure, r.groups().Words.Quote("history", r.name), r.groups().Words.Quote("restore", r.name, "--undo"))
 	case plan.ReportRestored:
 		r.noteInRuns(ctx)
-		return fmt.Errorf("the data of %s is restored and in use, but %w", english.WordSeries(r.services, "and"), failure)
+		return fmt.Errorf("the data of %s is %w, but %w", english.WordSeries(r.services, "and"), plan.ErrRestored, failure)
 	case plan.SalvageRestore:
 		defer r.noteInRuns(ctx) // the data stays, whichever services start
 		return r.salvage(ctx, failure)

@@ -34,7 +34,8 @@ type CommandJournal struct {
 
 	// These are for Restore. Until the new cluster has a store, the journal is JournalFile on its first node.
 
-	savedcluster.Recovery // which the nodes read too
+	savedcluster.Recovery        // which the nodes read too
+	As                    string `json:"as,omitempty"` // see RestoreRequest
 	// CA is only in that file. It is the fingerprint of the new cluster's, because a node may leave that and start another.
 	CA string `json:"ca,omitempty"`
 }

@@ -10,6 +10,7 @@ import (
 	"github.com/corebox-os/corebox/pkg/app/client/plan"
 	"github.com/corebox-os/corebox/pkg/base/cron"
 	"github.com/corebox-os/corebox/pkg/base/lists"
+	"github.com/corebox-os/corebox/pkg/control/rollout"
 	"github.com/corebox-os/corebox/pkg/model/advice"
 	"github.com/corebox-os/corebox/pkg/model/project"
 )
@@ -24,11 +25,21 @@ type Result struct {
 	Name string
 	// IsBack says that it has its definitions and its data. It may have a Failure all the same, if a service does not work.
 	IsBack bool
+	// LostNodes names the nodes that have the group or a part of it, and are still to be replaced.
+	LostNodes []string
 	// WasStored says that the cluster has had a revision of it, even if that has failed.
 	WasStored     bool
 	Failure       error // names a way on
 	BackupFailure error
 	DueJobs       []DueJob
+}
+
+// Await takes the LostNodes. Their services cannot work yet, so it is enough if the restored ones do.
+func (r *Result) Await(nodes []string) {
+	r.LostNodes = nodes
+	if len(nodes) > 0 && errors.Is(r.Failure, plan.ErrRestored) {
+		r.Failure = nil
+	}
 }
 
 // A DueJob has been due between a backup and its recovery. It may have run, and the restored data does not say so.
@@ -109,8 +120,11 @@ func (r Report) Skips(s Step) bool {
 	switch s.Action {
 	case StartHeld, FindDueJobs:
 		return !g.IsBack
+	case CheckSites:
+		proxy := r.Find(project.ProxyGroup)
+		return len(g.LostNodes) > 0 || proxy != nil && len(proxy.LostNodes) > 0
 	case BackUp:
-		return !g.IsBack || g.Failure != nil
+		return !g.IsBack || g.Failure != nil || len(g.LostNodes) > 0
 	}
 	return false
 }
@@ -130,6 +144,8 @@ func (r Report) Lines(words advice.Words) []string {
 			bad = append(bad, fmt.Sprintf("%s is back, but does not work: %v", g.Name, g.Failure))
 		case g.BackupFailure != nil:
 			bad = append(bad, fmt.Sprintf("%s is back, but has no new backup: %v; try again with %s", g.Name, g.BackupFailure, words.Quote("backup", g.Name)))
+		case len(g.LostNodes) > 0:
+			good = append(good, g.Name+" waits for "+rollout.Some(g.LostNodes))
 		default:
 			good = append(good, g.Name+" is back")
 		}

@@ -25,6 +25,7 @@ type RestoreFacts struct {
 	SavedID     string
 	SavedTime   time.Time
 	IsRehearsal bool
+	As          string // see RestoreRequest
 	// Answering names the places at which the old cluster still responds.
 	Answering []string
 	Recovery  plan.Recovery
@@ -51,7 +52,7 @@ type GroupState struct {
 	HasRevision bool
 	// IsRolling says that it may yet be reverted, and IsDeleted that the owner has removed the group.
 	IsRolling, IsDeleted bool
-	// Owes says that some of its data is owed, according to the records of the nodes.
+	// Owes says that some of its data is owed, according to the records of the nodes, or is still tied to the lost machine.
 	Owes bool
 	// IsUnrestored says that it was deployed without its data while nothing recorded the debt.
 	IsUnrestored bool
@@ -76,6 +77,11 @@ func MakeRestore(f RestoreFacts) Plan {
 	}
 	p.add(Step{Action: StartCluster}, Step{Action: TakeContext})
 	p.owe(f.Loss(), f.Debts, f.WithoutDisks)
+	for _, g := range f.Recovery.Groups {
+		if len(g.LostDebts) > 0 && !g.IsBack {
+			p.add(Step{Action: Owe, Debts: datarecord.Groups{g.Name: g.LostDebts}})
+		}
+	}
 	if f.Journal.Revision == 0 {
 		p.add(Step{Action: WriteJournal})
 	}
@@ -103,8 +109,8 @@ func MakeRestore(f RestoreFacts) Plan {
 			held = append(held, Step{Action: StartHeld, Group: g.Name, Needs: g.Awaits, NeedsProxy: needsProxy})
 		}
 		checks = append(checks, Step{Action: CheckSites, Group: g.Name})
-		if g.IsApplication() && g.Name != project.ProxyGroup && !f.IsRehearsal {
-			checks = append(checks, Step{Action: FindDueJobs, Group: g.Name, DataTime: f.dataTime(g)})
+		if g.IsApplication() && !g.IsIdle && g.Name != project.ProxyGroup && !f.IsRehearsal {
+			checks = append(checks, Step{Action: FindDueJobs, Group: g.Name, DataTime: cmp.Or(g.Oldest(), f.SavedTime)})
 			backups = append(backups, Step{Action: BackUp, Group: g.Name})
 		}
 	}
@@ -119,14 +125,6 @@ func Unrestored(group string) string {
 
 // Loss returns the ID of the cluster with which the recovery began.
 func (f RestoreFacts) Loss() string { return cmp.Or(f.Journal.Cluster, f.SavedID) }
-
-// dataTime is the time of the saved cluster for an application without data.
-func (f RestoreFacts) dataTime(g *plan.GroupRecovery) time.Time {
-	if len(g.Sources) == 0 {
-		return f.SavedTime
-	}
-	return slices.MinFunc(g.Sources, func(a, b plan.DataSource) int { return a.Time.Compare(b.Time) }).Time
-}
 
 // check refuses a second cluster that runs the same jobs and writes to the same destination. It also refuses a new cluster
 // that has a life of its own, or that is the recovery of another.
@@ -143,15 +141,19 @@ func (f RestoreFacts) check() error {
 	case f.SavedID != j.Cluster && f.SavedID != f.OwnID:
 		return fmt.Errorf("this cluster is the recovery of another saved cluster; go on with that by --snapshot %.8s", j.Snapshot)
 	}
-	return j.checkRehearsal(f.IsRehearsal)
+	return j.checkKind(f.IsRehearsal, f.As)
 }
 
-// checkRehearsal keeps a recovery what it was at its start.
-func (j CommandJournal) checkRehearsal(isWanted bool) error {
+// checkKind keeps a recovery what it was at its start.
+func (j CommandJournal) checkKind(isRehearsal bool, as string) error {
 	switch {
-	case j.IsRehearsal && !isWanted:
+	case j.As == "" && as != "":
+		return errors.New("it has begun to take the place of all lost nodes; leave --as out or, " + afresh)
+	case j.As != as:
+		return fmt.Errorf("it has begun the recovery with --as %s; give that option again or, %s", j.As, afresh)
+	case j.IsRehearsal && !isRehearsal:
 		return errors.New("it has begun a rehearsal, which cannot become the real recovery; add --rehearse or, " + afresh)
-	case !j.IsRehearsal && isWanted:
+	case !j.IsRehearsal && isRehearsal:
 		return errors.New("it has begun the real recovery; leave --rehearse out or, " + afresh)
 	}
 	return nil

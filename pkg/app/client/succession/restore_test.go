@@ -44,6 +44,8 @@ func TestARecoveryMakesNoSecondCluster(t *testing.T) {
 		"repeated":                   {edit: func(f *RestoreFacts) { f.IsInUse, f.Journal = true, begun() }},
 		"from its own save":          {edit: func(f *RestoreFacts) { f.SavedID, f.Journal = "own", begun() }},
 		"from another":               {func(f *RestoreFacts) { f.SavedID, f.Journal = "other", begun() }, "--snapshot abcdef"},
+		"all nodes, then one":        {func(f *RestoreFacts) { f.Journal, f.As = begun(), "n1" }, "leave --as out"},
+		"one node, then all":         {func(f *RestoreFacts) { f.Journal = begun(); f.Journal.As = "n1" }, "with --as n1"},
 		"real, then a rehearsal":     {func(f *RestoreFacts) { f.Journal, f.IsRehearsal = begun(), true }, "leave --rehearse out"},
 		"a rehearsal, and then real": {func(f *RestoreFacts) { f.Journal = begun(); f.Journal.IsRehearsal = true }, "cannot become the real"},
 	} {

@@ -31,8 +31,10 @@ type Server struct {
 // A RestoreRequest has the options that a repeated command must not change. Each may be the zero value.
 type RestoreRequest struct {
 	Name, Snapshot string
-	Subnet         netip.Prefix
-	IsRehearsal    bool
+	// As names the one lost node whose place and name the server takes.
+	As          string
+	Subnet      netip.Prefix
+	IsRehearsal bool
 }
 
 // OfCluster takes the journal in JournalFile, and the fingerprints of the CAs that its node trusts. It drops the journal of
@@ -61,8 +63,10 @@ func (s Server) Check(r RestoreRequest) error {
 		return fmt.Errorf("it has begun the recovery as %s, and --name does not rename it", s.Node.Name)
 	case r.Subnet.IsValid() && !r.Subnet.Contains(s.Node.Address):
 		return fmt.Errorf("it has begun the recovery, and --subnet does not change its address %s", s.Node.Address)
+	case s.Journal.As != "" && s.Journal.As != s.Node.Name:
+		return fmt.Errorf("only %s goes on with this recovery, and 'nodectl replace --lost' brings the other nodes back", s.Journal.As)
 	}
-	return s.Journal.checkRehearsal(r.IsRehearsal)
+	return s.Journal.checkKind(r.IsRehearsal, r.As)
 }
 
 // Name returns the name of the server's node. The only lost node passes its own on, because projects may name it.
@@ -70,7 +74,7 @@ func (s Server) Name(r RestoreRequest, lost savedcluster.Cluster, hostname strin
 	if len(lost.Nodes) == 1 {
 		hostname = lost.Nodes[0].Name
 	}
-	return cmp.Or(s.Node.Name, r.Name, hostname)
+	return cmp.Or(s.Node.Name, r.As, r.Name, hostname)
 }
 
 // Predecessors returns the clusters that must not respond. latest is what the saved cluster or a successor has saved last.
