@@ -40,7 +40,7 @@ func restoreAccess() appverb.AccessOptions {
 func recoveryFlags() []ucli.Flag {
 	return append([]ucli.Flag{
 		&ucli.BoolFlag{Name: "rehearse", Usage: "with --restore: prove the recovery on a spare server, without any effect outside it"},
-		&ucli.StringFlag{Name: "as", Usage: "with --restore: take only the place and the name of the lost `NODE`; 'nodectl replace --lost' then brings each other node back"},
+		&ucli.StringFlag{Name: "as", Usage: "with --restore: replace only the lost `NODE`, and take its name; 'nodectl replace --lost' then brings each other node back"},
 		&ucli.StringFlag{Name: "snapshot", Usage: "with --restore: take the saved cluster with this `ID` (default: the newest)"},
 		&ucli.GenericFlag{Name: "data-from", Value: new(repeated.Values), Usage: "with --restore: take an application's data from its snapshot `ID`, or from the backup APPLICATION/NUMBER; may be repeated"},
 		&ucli.GenericFlag{Name: "empty-volumes", Value: new(repeated.Values), Usage: "with --restore: start `APPLICATION[/SERVICE]` without the data that has no backup; may be repeated"},

@@ -51,7 +51,7 @@ func (p *Procedure) restoreGroup(ctx context.Context, step succession.Step) erro
 		return err
 	}
 	if len(g.LostNodes) > 0 && c.groups().Rollouts[g.Name].Stable.Digest == "" {
-		err := c.runner().Writer.SetSaved(ctx, c.groups(), g)
+		err := c.runner().SetSaved(ctx, g)
 		if err != nil || p.readGroupState(g.Name).IsBack() { // otherwise it also has data on this node
 			return err
 		}

@@ -1,7 +1,6 @@
 package catalog
 
 import (
-	"cmp"
 	"context"
 	"fmt"
 	"maps"
@@ -76,7 +75,7 @@ func (c *Catalog) DraftSaved(ctx context.Context, g *plan.GroupRecovery, node st
 }
 
 // SetSaved stores a group as the lost cluster had it, with its rollout done: no node could try it, because its nodes are lost.
-// A service with data stays tied to the machine that had the data, so it runs nowhere until it is restored. It refreshes c.
+// A service with data stays tied to the machine that had the data, so it runs nowhere until it is restored.
 func (w Writer) SetSaved(ctx context.Context, c *Catalog, g *plan.GroupRecovery) error {
 	d := c.Draft(g.Name, g.Document)
 	if g.IsApplication() {
@@ -106,8 +105,7 @@ func (w Writer) SetSaved(ctx context.Context, c *Catalog, g *plan.GroupRecovery)
 		writes = append(writes, task.Put(record.Node, record))
 	}
 	conditions := slices.Concat(definitions.conditions, c.noneChanged())
-	err = w.commit(records.WithRevision(ctx, saved), "store group "+g.Name, conditions, slices.Concat(writes, definitions.writes)...)
-	return cmp.Or(err, c.Refresh(ctx))
+	return w.commit(records.WithRevision(ctx, saved), "store group "+g.Name, conditions, slices.Concat(writes, definitions.writes)...)
 }
 
 // takeSaved fails if an attempt from other files has given the group another salt.

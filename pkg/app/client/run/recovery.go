@@ -64,8 +64,10 @@ func (r Runner) RestoreBase(ctx context.Context, from savedcluster.Cluster, sett
 	if err := r.restoreSettings(ctx, from.Settings); err != nil {
 		return fmt.Errorf("cannot restore the cluster's settings: %w", err)
 	}
-	if err := r.restoreUpgrades(ctx, from.Upgrades); err != nil {
-		return fmt.Errorf("cannot restore the strategy of upgrades: %w", err)
+	if from.Upgrades != nil { // what the owner has ordered after an interruption stays
+		if err := keyspace.Key[[]byte](layout.UpgradeOrders).Create(ctx, r.Status.Store, from.Upgrades); err != nil {
+			return fmt.Errorf("cannot restore the strategy of upgrades: %w", err)
+		}
 	}
 	if len(p.Labels) > 0 {
 		if err := r.Relabel(ctx, func(n *registry.Node) error { return n.Grant(p.Labels, nil) }, p.Node); err != nil {
@@ -140,14 +142,6 @@ func (r Runner) restoreCopied(ctx context.Context, from savedcluster.Cluster) er
 	return nil
 }
 
-// restoreUpgrades keeps what the owner has ordered after an interruption.
-func (r Runner) restoreUpgrades(ctx context.Context, saved json.RawMessage) error {
-	if saved == nil {
-		return nil
-	}
-	return keyspace.Key[[]byte](layout.UpgradeOrders).Create(ctx, r.Status.Store, saved)
-}
-
 func (r Runner) restoreSettings(ctx context.Context, text json.RawMessage) error {
 	var then registry.Settings
 	if err := json.Unmarshal(text, &then); err != nil {
@@ -189,6 +183,14 @@ func (r Runner) restoreEntries(ctx context.Context, entries []savedcluster.Entry
 		}
 	}
 	return nil
+}
+
+// SetSaved stores a group that waits for other lost nodes.
+func (r Runner) SetSaved(ctx context.Context, g *plan.GroupRecovery) error {
+	if err := r.Writer.SetSaved(ctx, r.groups(), g); err != nil {
+		return err
+	}
+	return r.groups().Refresh(ctx)
 }
 
 // InheritSites makes a site that gives no answer a problem, although the cluster's proxy has never seen it answer.

@@ -148,7 +148,7 @@ func (f RestoreFacts) check() error {
 func (j CommandJournal) checkKind(isRehearsal bool, as string) error {
 	switch {
 	case j.As == "" && as != "":
-		return errors.New("it has begun to take the place of all lost nodes; leave --as out or, " + afresh)
+		return errors.New("it has begun to replace all lost nodes; leave --as out or, " + afresh)
 	case j.As != as:
 		return fmt.Errorf("it has begun the recovery with --as %s; give that option again or, %s", j.As, afresh)
 	case j.IsRehearsal && !isRehearsal:
