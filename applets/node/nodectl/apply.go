@@ -33,6 +33,7 @@ func (g groupVerbs) applyCommand() *ucli.Command {
 			&ucli.BoolFlag{Name: "dry-run", Usage: "only show the changes, with their diffs; exit with 3 if there are any"},
 			&ucli.BoolFlag{Name: "prune", Usage: "also delete the groups that this directory has had, and now lacks"},
 			&ucli.BoolFlag{Name: "keep-going", Usage: "roll out the other groups although one is invalid, lacks consent or fails"},
+			&ucli.StringFlag{Name: "sops-key", Usage: "decrypt the files of SOPS with the age keys in the cluster's secret `NAME`"},
 			ctl.CredentialsFlag(),
 		}, slices.Concat(appverb.Flags("yes", "no-wait", "no-backup"), scopedConsentFlags())...),
 		Action: ctl.Counted(1, 1, g.withClient(g.apply)),
@@ -64,7 +65,7 @@ func (g groupVerbs) apply(ctx *ucli.Context, client *apps.Client, dir string) er
 func (g groupVerbs) applyRequest(ctx *ucli.Context, dir string) (r apps.ApplyRequest, err error) {
 	r = apps.ApplyRequest{
 		Dir: dir, Log: g.Err, Yes: ctx.Bool("yes"), Prune: ctx.Bool("prune"), DryRun: ctx.Bool("dry-run"),
-		KeepGoing: ctx.Bool("keep-going"), NoWait: ctx.Bool("no-wait"), NoBackup: ctx.Bool("no-backup"),
+		KeepGoing: ctx.Bool("keep-going"), NoWait: ctx.Bool("no-wait"), NoBackup: ctx.Bool("no-backup"), SOPSKey: ctx.String("sops-key"),
 	}
 	r.Diff = func(files apps.FileChanges) error {
 		g.Sayf("files on %s:", plan.SomeNodes(files.Nodes))

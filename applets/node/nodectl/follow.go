@@ -13,6 +13,7 @@ import (
 	clientv3 "go.etcd.io/etcd/client/v3"
 
 	"github.com/corebox-os/corebox/applets/internal/ctl"
+	"github.com/corebox-os/corebox/pkg/app/client/catalog"
 	"github.com/corebox-os/corebox/pkg/app/client/plan"
 	"github.com/corebox-os/corebox/pkg/base/cli"
 	"github.com/corebox-os/corebox/pkg/base/lists"
@@ -38,6 +39,7 @@ func (g groupVerbs) followCommand() *ucli.Command {
 			&ucli.StringFlag{Name: "ca", Usage: "for HTTPS, trust only the CAs in `FILE`; off goes back to the public ones"},
 			&ucli.StringFlag{Name: "known-hosts", Usage: "for SSH, take the server's host keys from `FILE`"},
 			&ucli.StringFlag{Name: "signers", Usage: "apply only commits that a public SSH or OpenPGP key in `FILE` has signed; off ends that"},
+			&ucli.StringFlag{Name: "sops-key", Usage: "decrypt the files of SOPS with the age keys in the cluster's secret `NAME`; off removes it"},
 			&ucli.StringFlag{Name: "approve", Usage: "consent to the risks of a group that were shown with this `CODE`; commas separate several"},
 			&ucli.BoolFlag{Name: "retry", Usage: "apply the newest commit again, also what has failed, and repair drift"},
 			&ucli.BoolFlag{Name: "pause", Usage: "take no commit until --resume; the settings stay"},
@@ -53,7 +55,7 @@ func (g groupVerbs) followCommand() *ucli.Command {
 
 // followModes returns the ways in which a command line would change the following.
 func followModes(ctx *ucli.Context) (modes []string) {
-	if ctx.NArg() > 0 || slices.ContainsFunc([]string{"branch", "path", "interval", "secret", "ca", "known-hosts", "signers"}, ctx.IsSet) {
+	if ctx.NArg() > 0 || slices.ContainsFunc([]string{"branch", "path", "interval", "secret", "ca", "known-hosts", "signers", "sops-key"}, ctx.IsSet) {
 		modes = append(modes, "the settings")
 	}
 	if ctx.IsSet("approve") {
@@ -129,7 +131,7 @@ func (g groupVerbs) changeFollowing(ctx *ucli.Context, store *clientv3.Client, s
 		return err
 	}
 	next.Version = s.Settings.Version + 1
-	isAboutCommit := ctx.NArg() > 0 || next.Source() != s.Settings.Source() || ctx.Bool("retry")
+	isAboutCommit := ctx.NArg() > 0 || next.Source() != s.Settings.Source() || ctx.Bool("retry") || ctx.IsSet("sops-key") && next.SOPSKey != ""
 	event := events.Event{Target: "repository", Detail: detail}
 	if ctx.Bool("no-wait") {
 		return s.SetSettings(events.With(ctx.Context, event), store, next)
@@ -165,6 +167,9 @@ func (g groupVerbs) confirmedSettings(ctx *ucli.Context, store *clientv3.Client,
 		return next, err
 	}
 	if err := (remote.Repository{Settings: next, Credential: credential}).CheckCredential(); err != nil {
+		return next, err
+	}
+	if _, err := catalog.ReadSOPSKeys(ctx.Context, store, next.SOPSKey); err != nil {
 		return next, err
 	}
 	if next.Source() == now.Source() || ctx.Bool("yes") || !g.IsInteractive() {

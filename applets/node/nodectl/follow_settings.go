@@ -21,7 +21,7 @@ import (
 
 // followSettings changes what the options name, and keeps the rest.
 func followSettings(ctx *ucli.Context, now gitsource.Settings) (next gitsource.Settings, err error) {
-	for _, option := range []string{"branch", "path", "secret", "ca", "known-hosts", "signers"} {
+	for _, option := range []string{"branch", "path", "secret", "ca", "known-hosts", "signers", "sops-key"} {
 		if ctx.IsSet(option) && ctx.String(option) == "" { // as from a variable that is not set
 			return next, cli.Usagef("--%s is empty", option)
 		}
@@ -36,6 +36,10 @@ func followSettings(ctx *ucli.Context, now gitsource.Settings) (next gitsource.S
 	}
 	if ctx.IsSet("interval") {
 		next.Interval = ctx.Duration("interval")
+	}
+	next.SOPSKey = cmp.Or(ctx.String("sops-key"), next.SOPSKey)
+	if next.SOPSKey == "off" {
+		next.SOPSKey = ""
 	}
 	if err := takeFollowTrust(ctx, &next); err != nil {
 		return next, err

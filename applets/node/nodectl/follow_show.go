@@ -105,6 +105,7 @@ func (r followingReport) heading() [][]string {
 		{"branch", cmp.Or(r.Settings.Branch, "the default branch")},
 		{"path", cmp.Or(r.Settings.Path, ".")},
 		{"signatures", describeSigners(r.Settings.Signers)},
+		{"SOPS key", cmp.Or(r.Settings.SOPSKey, "none")},
 		{"polling", r.describePolls()},
 		{"commit", describeCommit(r.State.Applied)},
 	}

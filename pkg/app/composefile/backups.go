@@ -240,7 +240,8 @@ func (d *draft) readCredential(value string) ([]byte, error) {
 	if err != nil {
 		return nil, fmt.Errorf("%w; give a path relative to the project, or the text itself", errors.Unwrap(err))
 	}
-	if err := standin.CheckSecret(text); err != nil {
+	text, _, err = d.decrypt(value, text)
+	if err := cmp.Or(err, standin.CheckSecret(text)); err != nil {
 		return nil, fmt.Errorf("%s: %w", value, err) // the name of a file that exists is no secret
 	}
 	d.trail.files[value] = text

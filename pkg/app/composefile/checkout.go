@@ -16,6 +16,7 @@ import (
 	"github.com/compose-spec/compose-go/v2/types"
 
 	"github.com/corebox-os/corebox/pkg/model/project"
+	"github.com/corebox-os/corebox/pkg/model/sops"
 	"github.com/corebox-os/corebox/pkg/node/config/document"
 )
 
@@ -75,6 +76,9 @@ func (r *reader) readFromCheckout(name string) ([]byte, error) {
 	secret, hasSecret := r.secretOf(name)
 	earlier := r.request.Checkout.ByHand.Files[r.inProject(name)]
 	text, err := readLimited(name)
+	if err == nil {
+		text, _, err = r.decrypt(name, text)
+	}
 	isAbsent := errors.Is(err, fs.ErrNotExist)
 	switch {
 	case err != nil && !isAbsent:
@@ -90,6 +94,19 @@ func (r *reader) readFromCheckout(name string) ([]byte, error) {
 		return nil, absentVariables{r.secretFor(name)}
 	}
 	return text, nil
+}
+
+// decrypt returns a text as it is, unless SOPS has encrypted it and the project has keys. A check without a cluster gets stand-ins.
+func (r *reader) decrypt(name string, text []byte) (plain []byte, hidden []string, err error) {
+	switch checkout := r.request.Checkout; {
+	case checkout == nil, !sops.IsEncrypted(text):
+	case checkout.IsBlind:
+		r.noteUnknown(sops.NeedsKey, r.inProject(name))
+		text, err = sops.Mask(name, text, r.standIn)
+	case len(checkout.SOPSKeys) > 0:
+		return sops.Decrypt(name, text, checkout.SOPSKeys)
+	}
+	return text, nil, err
 }
 
 // secretFor names the secret that continues a file of variables.

@@ -14,6 +14,7 @@ import (
 	"github.com/compose-spec/compose-go/v2/loader"
 
 	"github.com/corebox-os/corebox/pkg/model/project"
+	"github.com/corebox-os/corebox/pkg/model/standin"
 )
 
 // This file reads what has to be known BEFORE a project's variables are: its files, its name, its cluster and its env file.
@@ -157,7 +158,7 @@ func (r *reader) identify(ctx context.Context) (id project.Identity, err error) 
 	}
 	name = cmp.Or(own["COMPOSE_PROJECT_NAME"], name)
 	dir, err := found.GetWorkingDir()
-	id = project.Identity{Context: h.Settings.Context, Files: r.request.Files, IsNamed: name != ""}
+	id = project.Identity{Context: h.Settings.Context, Files: r.request.Files, IsNamed: name != "" && standin.CheckSecret([]byte(name)) == nil}
 	id.Name = loader.NormalizeProjectName(cmp.Or(name, filepath.Base(dir)))
 	return id, err
 }

@@ -2,6 +2,7 @@ package composefile
 
 import (
 	"bytes"
+	"cmp"
 	"fmt"
 	"io/fs"
 	"os"
@@ -16,6 +17,7 @@ import (
 
 	"github.com/corebox-os/corebox/pkg/base/hostfile"
 	"github.com/corebox-os/corebox/pkg/model/project"
+	"github.com/corebox-os/corebox/pkg/model/sops"
 	"github.com/corebox-os/corebox/pkg/model/standin"
 )
 
@@ -113,8 +115,13 @@ func (d *draft) packFile(source, name string, mode fs.FileMode) error {
 	if strings.HasPrefix(name, "secrets/") {
 		check = standin.CheckSecret
 	}
-	if err := check(data); err != nil {
+	data, hidden, err := d.decrypt(source, data)
+	if err := cmp.Or(err, check(data)); err != nil {
 		return fmt.Errorf("%s: %w", source, err)
+	}
+	d.Hidden = append(d.Hidden, hidden...)
+	if sops.IsEncrypted(data) {
+		d.warnf("service %s: it gets the ciphertext of %s; unless it decrypts that by itself, it needs --sops-key", d.Name, source)
 	}
 	if d.isEnvFile(source) {
 		d.hideValuesOf(data)

@@ -19,6 +19,7 @@ import (
 
 	"github.com/corebox-os/corebox/pkg/base/cli"
 	"github.com/corebox-os/corebox/pkg/base/lists"
+	"github.com/corebox-os/corebox/pkg/model/sops"
 )
 
 // This file reads a project's YAML BEFORE Compose does, which has no limits, and forgets how and where a value was written.
@@ -311,6 +312,9 @@ func (r *reader) addIncluded(ctx context.Context, item *yaml.Node, dir string, v
 		}
 		if isStream(name) { // Compose reads it again
 			return fmt.Errorf("cannot read %s for an included file: it is a pipe or a device; save it to a file", name)
+		}
+		if text, _ := readLimited(name); sops.IsEncrypted(text) && r.inProject(name) != r.inProject(r.projectEnvFile()) { // likewise
+			return fmt.Errorf("cannot read %s for an included file: it is encrypted with SOPS; move its variables to the project's .env", name)
 		}
 		if info, err := os.Stat(name); err == nil && !info.IsDir() {
 			envFiles = append(envFiles, types.EnvFile{Path: name})

@@ -151,6 +151,7 @@ func (l *leader) advance(m runner.Moment) runner.Steps {
 	isRetry := (l.polls >= l.retryAt || hasOtherSecrets) && !next.Attempt.Outcome.IsFinal()
 	hasNewSettings := l.stored.Polled != l.settings.Version
 	mayHaveNewSigners := hasNewSettings && l.settings.Signers.Count() > 0 // who have to vouch for the commit too
+	mayHaveNewKey := hasNewSettings && l.settings.SOPSKey != ""
 	isInTheWay := hasVariables || awaitsRetry(next.Results) && m.Now.Sub(l.triedAt) >= longTry
 	tries := l.tries + 1
 	switch {
@@ -160,7 +161,7 @@ func (l *leader) advance(m runner.Moment) runner.Steps {
 		return l.save(next, forget)
 	case isNew:
 		next, tries = next.begun(l.settings, p.head, l.groups, m.Now), 1
-	case hasVariables, mayHaveNewSigners, isRetry && hasNewSettings: // as after a consent
+	case hasVariables, mayHaveNewSigners, mayHaveNewKey, isRetry && hasNewSettings: // as after a consent
 		next, tries = next.resumed(m.Now), 1
 	case !isRetry:
 		steps := l.save(next, forget)

@@ -68,7 +68,7 @@ func (c checkout) apply(ctx context.Context, store *clientv3.Client, l *ledger) 
 	log := c.Log.WriterLevel(logrus.WarnLevel)
 	defer func() { _ = log.Close() }() // it is a pipe
 	change, err := client.ProposeDirectory(ctx, apps.ApplyRequest{
-		Dir: filepath.Join(c.root(), settings.Path), Log: log, Checkout: c.root(), Ledger: l,
+		Dir: filepath.Join(c.root(), settings.Path), Log: log, Checkout: c.root(), Ledger: l, SOPSKey: settings.SOPSKey,
 		Commit: apps.Commit{ID: c.Attempt.Head}, Origin: gitsource.Origin(settings.URL, settings.Path), Ancestry: c.ancestry,
 		KeepGoing: true, Prune: true, PruneOnly: slices.AppendSeq([]string{}, maps.Keys(l.stored.Groups)),
 	})
@@ -127,6 +127,9 @@ func (t try) finish(ctx context.Context, store *clientv3.Client, l *ledger) (ver
 		return verdict{}, err
 	}
 	v := verdict{Outcome: gitsource.Worst(last.Results), Notes: l.publicNotes(), Details: gitsource.Details{Notes: l.ofCommit}, Secrets: []string{}}
+	if name := t.Repository.Settings.SOPSKey; name != "" {
+		v.Secrets = append(v.Secrets, name)
+	}
 	for group := range last.Groups {
 		v.Secrets = append(v.Secrets, groups.VariablesSecrets(ctx, group)...) // any other secret, such as a certificate, changes no group
 	}

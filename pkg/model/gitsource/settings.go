@@ -33,6 +33,7 @@ type Settings struct {
 	CA       string   `json:"ca,omitempty"`       // in PEM; it replaces the node's CAs
 	HostKeys []string `json:"hostKeys,omitempty"` // each as in authorized_keys
 	Signers  Signers  `json:"signers,omitzero"`
+	SOPSKey  string   `json:"sopsKey,omitempty"` // the name of the cluster's secret with the age keys for files of SOPS
 	// Context is the name by which the operator knows the cluster. A Compose project may insist on one.
 	Context string `json:"context,omitempty"`
 
@@ -118,7 +119,7 @@ func (s Settings) Requesting() Settings {
 }
 
 // ForURL returns the settings that a URL begins with. Another server gets neither the credential nor the trust of the last one,
-// but a signature stays required, and the branch and the path stay.
+// but a signature stays required, and the branch and the path stay. So does the key for SOPS, which no server gets.
 func (s Settings) ForURL(url string) Settings {
 	if url == s.URL {
 		return s

@@ -13,6 +13,8 @@ type Checkout struct {
 	IsBlind bool
 	// Secrets has the values of the cluster's secrets that VariablesSecret may name for the group.
 	Secrets map[string][]byte
+	// SOPSKeys has the age keys that decrypt its files, if any.
+	SOPSKeys []byte
 	// ByHand is what the last deploy by hand has had.
 	ByHand HandInputs
 }

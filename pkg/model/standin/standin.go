@@ -14,7 +14,7 @@ var (
 	// ErrPointer is for a pointer of Git LFS.
 	ErrPointer = errors.New("it is a pointer of Git LFS, and not the file; run 'git lfs pull', or commit the file without LFS if the cluster follows the repository")
 	// ErrEncrypted is for a ciphertext of SOPS, which every reader of the repository knows.
-	ErrEncrypted = errors.New("it is encrypted with SOPS; decrypt it, or keep the plaintext in a secret of the cluster")
+	ErrEncrypted = errors.New("it is encrypted with SOPS; give 'nodectl follow' or 'nodectl apply' its key with --sops-key, or decrypt it")
 )
 
 const (

@@ -5,8 +5,10 @@ package provision
 import (
 	"context"
 	"slices"
+	"strings"
 	"time"
 
+	"github.com/corebox-os/corebox/pkg/model/sops"
 	"github.com/corebox-os/corebox/pkg/node/change"
 	"github.com/corebox-os/corebox/pkg/node/config"
 	"github.com/corebox-os/corebox/pkg/node/config/document"
@@ -40,7 +42,8 @@ func (n *Node) PreviewGroup(ctx context.Context, d GroupDocument) (p plan.Previe
 	if err == nil {
 		briefly, cancel := context.WithTimeout(ctx, 2*time.Second) // the node may just have got the label for a secret
 		defer cancel()
-		err = n.awaitSecrets(briefly, n.secretNeeds(changes))
+		comesWithConfig := func(need secretNeed) bool { return strings.HasPrefix(need.secret, sops.SecretPrefix) }
+		err = n.awaitSecrets(briefly, slices.DeleteFunc(n.secretNeeds(changes), comesWithConfig))
 	}
 	if err != nil {
 		return plan.Preview{Refusal: err.Error()}, nil

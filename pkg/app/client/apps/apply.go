@@ -48,6 +48,7 @@ type ApplyRequest struct {
 	// Diff prints changes of files, for a dry run.
 	Diff func(FileChanges) error
 
+	SOPSKey   string                      // the name of the cluster's secret with the age keys for files of SOPS
 	Overrides map[string]project.Consents // by group
 	Yes       bool                        // gives every consent
 
@@ -156,6 +157,10 @@ func (c *Client) ProposeDirectory(ctx context.Context, r ApplyRequest) (a *Direc
 	a = &DirectoryChange{client: c, request: r, warn: eachOnce(c.Warn), risks: map[string][]MissingConsent{}, unchecked: map[string][]string{}, plans: map[string]*Change{}}
 	c.Warn = func(line string) { a.warnOf(a.subject, line) }
 	if err := c.reader().NeedCatalog(ctx); err != nil {
+		return a, err
+	}
+	c.groups().SOPSKeys, err = catalog.ReadSOPSKeys(ctx, c.Store, r.SOPSKey)
+	if err != nil {
 		return a, err
 	}
 	c.steps.StopsAtPause = true

@@ -54,6 +54,7 @@ func (a *DirectoryChange) Run(ctx context.Context) (ApplyResult, error) {
 			close(c.ended[g.Name])
 		}
 	}
+	c.storeSecrets(ctx)
 	for _, d := range a.dir.Unchanged {
 		c.resume(ctx, d.Group)
 	}
@@ -61,6 +62,9 @@ func (a *DirectoryChange) Run(ctx context.Context) (ApplyResult, error) {
 		c.start(ctx, t)
 	}
 	c.running.Wait()
+	if err := a.client.groups().DeleteUnusedSecrets(ctx, a.client.Store); err != nil {
+		a.warn(err.Error())
+	}
 	if ctx.Err() == nil && !c.mustStop() {
 		a.repairDrift(ctx)
 	}
@@ -97,6 +101,18 @@ func (c *course) outcomeOf(group string) Outcome {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	return c.resultOf(group).Outcome
+}
+
+// storeSecrets comes BEFORE the revisions that name them.
+func (c *course) storeSecrets(ctx context.Context) {
+	for _, d := range slices.Concat(c.dir.Unchanged, c.drafts()) {
+		if outcome := c.outcomeOf(d.Group); outcome != Planned && outcome != Unchanged {
+			continue
+		}
+		if err := d.StoreSecrets(ctx, c.client.Store); err != nil {
+			c.end(d.Group, GroupResult{Outcome: Failed, Err: err})
+		}
+	}
 }
 
 // mustStop reports whether a failure keeps the steps from starting that have not started yet. One that only lacks a node does not.

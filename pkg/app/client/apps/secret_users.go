@@ -99,6 +99,9 @@ func (c *Client) followersUsing(ctx context.Context, cluster *catalog.Catalog, s
 	if followed.Settings.Secret == secret {
 		users = append(users, SecretUser{Name: "'nodectl follow' for its login to the repository", Remedy: "name another secret with 'nodectl follow --secret NAME'"})
 	}
+	if followed.Settings.SOPSKey == secret {
+		users = append(users, SecretUser{Name: "'nodectl follow' for the files of SOPS", Remedy: "name another secret with 'nodectl follow --sops-key NAME'"})
+	}
 	for _, group := range slices.Sorted(maps.Keys(followed.State.Groups)) {
 		if slices.Contains(cluster.VariablesSecrets(ctx, group), secret) {
 			users = append(users, SecretUser{Name: "'nodectl follow' for the variables of " + group, Remedy: "run 'nodectl follow --off'"})

@@ -13,6 +13,7 @@ import (
 	clientv3 "go.etcd.io/etcd/client/v3"
 
 	"github.com/corebox-os/corebox/pkg/app/store/records"
+	"github.com/corebox-os/corebox/pkg/cluster/secret"
 	"github.com/corebox-os/corebox/pkg/control/keys"
 	"github.com/corebox-os/corebox/pkg/control/rollout"
 	"github.com/corebox-os/corebox/pkg/model/advice"
@@ -36,6 +37,8 @@ type Catalog struct {
 	Warn func(text string)
 	// IsFollowing says that the directories are checkouts of the followed repository, and so have only what is in Git.
 	IsFollowing bool
+	// SOPSKeys has the age keys that decrypt the files of a directory, if any.
+	SOPSKeys []byte
 	// Uploaded, if set, is told the progress of a long upload of images and files.
 	Uploaded func(bytes, total int64)
 
@@ -123,6 +126,8 @@ type Draft struct {
 	content    string   // see contentOf; a project has it only if it was read offline
 	unknown    []string // see project.Loaded
 	treatment  Treatment
+	unused     []string        // see readQuadlets
+	secrets    []secret.Secret // the decrypted files of a config that the cluster lacks
 }
 
 // isConfig reports whether a placed draft is a config for nodes.

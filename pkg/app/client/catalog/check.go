@@ -10,6 +10,7 @@ import (
 	"strings"
 
 	"github.com/corebox-os/corebox/pkg/app/client/plan"
+	"github.com/corebox-os/corebox/pkg/base/lists"
 	"github.com/corebox-os/corebox/pkg/control/rollout"
 	"github.com/corebox-os/corebox/pkg/model/project"
 	"github.com/corebox-os/corebox/pkg/node/change"
@@ -33,11 +34,13 @@ func bundle(name string, d provision.Document, applets []string, problems io.Wri
 	var report document.Report
 	d.Text = append([]byte{}, d.Text...) // nil would stand for no config
 	provision.NewModel(applets).Put(name, d, &report)
+	cite := func(p document.Problem) document.Problem { return citeQuadlet(p, d.Text) }
+	found := lists.Map(report.Problems(), cite)
 	if report.Failed() {
-		return nil, nil, cmp.Or(printProblems(problems, report.Problems()), error(refusedError{report.Errors()[0], report.Problems()}))
+		return nil, nil, cmp.Or(printProblems(problems, found), error(refusedError{cite(report.Errors()[0]), found}))
 	}
 	text, err = config.Bundle(d.Name, d.Text, d.Files)
-	return text, report.Problems(), err
+	return text, found, err
 }
 
 // A refusedError is provision.ErrRefused with the problems, which have been printed.

@@ -26,7 +26,7 @@ func (c *Catalog) addCheckout(ctx context.Context, request *project.LoadRequest,
 	if err != nil {
 		return fmt.Errorf("cannot read the secrets with its variables: %w", err)
 	}
-	request.Checkout = &project.Checkout{Root: s.Checkout, Secrets: secrets}
+	request.Checkout = &project.Checkout{Root: s.Checkout, Secrets: secrets, SOPSKeys: c.SOPSKeys}
 	group := cmp.Or(s.variablesOf, request.Group)
 	if _, isFollowed := c.Followed.Groups[group]; !isFollowed && s.Checkout == "" { // or no variable could ever be removed
 		return nil

@@ -8,6 +8,7 @@ import (
 
 	"github.com/corebox-os/corebox/pkg/control/rollout"
 	"github.com/corebox-os/corebox/pkg/model/gitsource"
+	"github.com/corebox-os/corebox/pkg/model/sops"
 	"github.com/corebox-os/corebox/pkg/node/change"
 )
 
@@ -49,7 +50,7 @@ func (c *Catalog) LostNodeFiles(ctx context.Context, d Draft) []string {
 		return nil
 	}
 	committed := c.CommittedFiles(ctx, d)
-	return slices.DeleteFunc(lost, func(name string) bool { return committed[name] || isQuadlet(name) })
+	return slices.DeleteFunc(lost, func(name string) bool { return committed[name] || isQuadlet(name) || slices.Contains(d.unused, name) })
 }
 
 // filesAt returns the paths of a project's files, or of those that a config writes.
@@ -83,7 +84,7 @@ func (c *Catalog) shippedFiles(group string, text []byte) []string {
 
 func (c *Catalog) writtenFiles(group string, text []byte) (paths []string) {
 	for _, added := range c.changes(group, nil, text) {
-		if added.New.Kind == change.File {
+		if added.New.Kind == change.File || added.New.Kind == change.Symlink && strings.Contains(string(added.New.Data), sops.SecretPrefix) {
 			paths = append(paths, added.Path)
 		}
 	}

@@ -10,6 +10,7 @@ import (
 
 	"github.com/corebox-os/corebox/pkg/cluster/registry"
 	"github.com/corebox-os/corebox/pkg/model/project"
+	"github.com/corebox-os/corebox/pkg/node/provision"
 )
 
 // A project's name is in the names of its volumes, so under another name it starts without its data. This file keeps a
@@ -53,7 +54,7 @@ func (c *Catalog) nameOfNew(ctx context.Context, r DirectoryRequest, listed, pat
 	if len(files) == 0 {
 		return listed
 	}
-	request := project.LoadRequest{Identify: true, Group: listed, Files: files, Checkout: &project.Checkout{Root: r.Checkout}}
+	request := project.LoadRequest{Identify: true, Group: listed, Files: files, Checkout: &project.Checkout{Root: r.Checkout, SOPSKeys: c.SOPSKeys}}
 	loaded, _ := AskLoader(ctx, request, io.Discard) // reading the project reports the fault
 	own := loaded.Identity
 	hasLeftData := c.lastDeployed(listed).Digest != "" && c.InEffect(own.Name).Digest == ""
@@ -71,7 +72,7 @@ func composeFilesAt(path string) []string {
 	if !slices.Contains([]string{".yaml", ".yml"}, filepath.Ext(path)) {
 		return nil
 	}
-	if d, err := readConfig(path, ""); err != nil || !isCompose(d.Text) {
+	if d, err := provision.ReadDocument(path, ""); err != nil || !isCompose(d.Text) {
 		return nil
 	}
 	return []string{path}

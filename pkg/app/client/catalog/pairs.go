@@ -22,10 +22,10 @@ type pairedConfig struct {
 // conflicts tries both orders, because a node may join the groups in either.
 func (c *Catalog) conflicts(a, b Draft) []string {
 	first, second := c.candidate(a), c.candidate(b)
-	if problems := c.pairs.inOrder(second, first); len(problems) > 0 {
+	if problems := c.pairs.inOrder(second, first, a.Text); len(problems) > 0 {
 		return problems
 	}
-	return c.pairs.inOrder(first, second)
+	return c.pairs.inOrder(first, second, b.Text)
 }
 
 func (c *Catalog) candidate(d Draft) *provision.Candidate {
@@ -42,11 +42,11 @@ func (c *Catalog) candidate(d Draft) *provision.Candidate {
 	return candidate
 }
 
-func (p pairs) inOrder(first, second *provision.Candidate) []string {
+func (p pairs) inOrder(first, second *provision.Candidate, ofSecond []byte) []string {
 	key := [2]*provision.Candidate{first, second}
 	problems, isKnown := p.problems[key]
 	if !isKnown {
-		problems = lists.Map(first.Then(second), document.Problem.String)
+		problems = lists.Map(first.Then(second), func(p document.Problem) string { return citeQuadlet(p, ofSecond).String() })
 		p.problems[key] = problems
 	}
 	return problems

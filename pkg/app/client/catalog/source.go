@@ -75,7 +75,7 @@ func (c *Catalog) readFiles(ctx context.Context, name string, s source) (Draft, 
 		request.Files = slices.Concat([]string{file}, overrideFileIn(first), s.Files[1:])
 		return c.readCompose(ctx, request, s)
 	}
-	d, err := readConfig(first, s.Dir)
+	d, unused, err := c.readConfig(ctx, name, first, s.Dir)
 	if err != nil {
 		return Draft{}, project.Options{}, cli.Cannot("read", first, err)
 	}
@@ -94,12 +94,17 @@ func (c *Catalog) readFiles(ctx context.Context, name string, s source) (Draft, 
 	if err != nil {
 		return Draft{}, options, err
 	}
+	encrypted := c.decryptIn(&d, s.isBlind)
 	text, warnings, err := bundle(name, d, c.applets, s.Log)
+	if err == nil {
+		text, err = encrypted.link(name, text, cmp.Or(options.Selector, new(labels.Selector)))
+	}
 	if err != nil {
 		return Draft{}, options, err
 	}
 	draft := c.Draft(name, c.textFor(ctx, name, text, options))
 	draft.warnings, draft.content = warnings, contentOf(project.Loaded{Source: withoutOptionsComment(text), Options: options})
+	draft.unused, draft.unknown, draft.secrets = unused, encrypted.unknown, encrypted.secrets
 	return draft, options, nil
 }
 
@@ -117,13 +122,14 @@ func (c *Catalog) textFor(ctx context.Context, group string, text []byte, o proj
 	return old
 }
 
-func readConfig(path, dir string) (provision.Document, error) {
+func (c *Catalog) readConfig(ctx context.Context, group, path, dir string) (d provision.Document, unused []string, err error) {
 	info, err := os.Stat(path)
 	isDir := err == nil && info.IsDir()
 	if isDir || isQuadlet(path) {
-		return readQuadlets(path)
+		return c.readQuadlets(ctx, group, path)
 	}
-	return provision.ReadDocument(path, dir)
+	d, err = provision.ReadDocument(path, dir)
+	return d, nil, err
 }
 
 // firstIn returns the first of some files that a directory has, as a list.

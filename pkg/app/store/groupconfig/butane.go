@@ -12,8 +12,9 @@ type Config struct {
 	Variant string `json:"variant"`
 	Version string `json:"version"`
 	Storage struct {
-		Files []File `json:"files"`
-		Links []Link `json:"links,omitempty"`
+		Files       []File `json:"files"`
+		Links       []Link `json:"links,omitempty"`
+		Directories []File `json:"directories,omitempty"`
 	} `json:"storage"`
 }
 
@@ -27,7 +28,7 @@ type Link struct {
 type File struct {
 	Path     string            `json:"path"`
 	Mode     fs.FileMode       `json:"mode"`
-	Contents map[string]string `json:"contents"`
+	Contents map[string]string `json:"contents,omitempty"`
 }
 
 // New returns an empty config.
