@@ -95,7 +95,7 @@ func sourceOf(text string) string {
 func prefixOfSecrets(group string) string { return fmt.Sprintf("%s%.36s.", sops.SecretPrefix, group) }
 
 // link replaces the files of a bundle that have a marker, and has the units wait that read them.
-func (all *decrypting) link(group string, text []byte, selector *labels.Selector) ([]byte, error) {
+func (all *decrypting) link(group string, text []byte, selector labels.Selector) ([]byte, error) {
 	if len(all.names) == 0 {
 		return text, nil
 	}
@@ -112,8 +112,8 @@ func (all *decrypting) link(group string, text []byte, selector *labels.Selector
 			return nil, fmt.Errorf("%s is encrypted, so it has to be the content of one file", all.names[marker])
 		}
 		s, err := secretFor(storage.Files[at], written[0].New, usesAfter(changes))
-		s.Name = fmt.Sprintf("%s%.6x", prefixOfSecrets(group), sha256.Sum256(fmt.Append(nil, group, marker, *selector, s.Owner, s.Mode)))
-		s.Selector, s.Value = *selector, all.plaintexts[marker]
+		s.Name = fmt.Sprintf("%s%.6x", prefixOfSecrets(group), sha256.Sum256(fmt.Append(nil, group, marker, selector, s.Owner, s.Mode)))
+		s.Selector, s.Value = selector, all.plaintexts[marker]
 		if err := cmp.Or(err, s.Check()); err != nil {
 			return nil, fmt.Errorf("cannot make a secret of the encrypted %s: %w", all.names[marker], err)
 		}

@@ -97,7 +97,7 @@ func (c *Catalog) readFiles(ctx context.Context, name string, s source) (Draft, 
 	encrypted := c.decryptIn(&d, s.isBlind)
 	text, warnings, err := bundle(name, d, c.applets, s.Log)
 	if err == nil {
-		text, err = encrypted.link(name, text, cmp.Or(options.Selector, new(labels.Selector)))
+		text, err = encrypted.link(name, text, slices.Concat(*cmp.Or(s.selector, new(labels.Selector)), *cmp.Or(options.Selector, new(labels.Selector))))
 	}
 	if err != nil {
 		return Draft{}, options, err
