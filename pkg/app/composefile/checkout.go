@@ -101,7 +101,7 @@ func (r *reader) decrypt(name string, text []byte) (plain []byte, hidden []strin
 	switch checkout := r.request.Checkout; {
 	case checkout == nil, !sops.IsEncrypted(text):
 	case checkout.IsBlind:
-		r.noteUnknown(sops.NeedsKey, r.inProject(name))
+		r.noteUnknown("%s", r.inProject(name)+sops.NeedsKey)
 		text, err = sops.Mask(name, text, r.standIn)
 	case len(checkout.SOPSKeys) > 0:
 		return sops.Decrypt(name, text, checkout.SOPSKeys)

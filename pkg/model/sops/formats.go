@@ -33,11 +33,11 @@ type format struct {
 	quote   func(string) string
 }
 
-func formatOf(text []byte) (format, bool) {
+func formatOf(text []byte) format {
 	if !bytes.Contains(text, []byte("ENC[AES256_GCM,")) {
-		return format{}, false
+		return format{}
 	}
-	return lists.Find([]format{
+	return lists.First([]format{
 		{`(?s)\A\{.*"mac":\s*"ENC\[.*"version":\s*"[^"]*"\s*\}\s*\}\s*\z`, `(?s)\A(.*),\s*"sops":.*(\})`, (*file).readTree, quoteJSON},
 		{`(?m)^sops_mac=ENC\[`, `(?m)^(?:sops_|#` + commentPattern + `).*\n?`, (*file).readDotenv, strings.NewReplacer("\n", `\n`).Replace},
 		{`(?ms)^\[sops\].*^mac *= *ENC\[`, `(?m)^\[sops\].*(?:\n\w.*)*|^[;#] *` + commentPattern, (*file).readINI, quoteINI},
@@ -46,10 +46,7 @@ func formatOf(text []byte) (format, bool) {
 }
 
 // IsEncrypted reports whether a text is a file of SOPS, whatever its name.
-func IsEncrypted(text []byte) bool {
-	_, isKnown := formatOf(text)
-	return isKnown
-}
+func IsEncrypted(text []byte) bool { return formatOf(text).read != nil }
 
 type file struct {
 	format
@@ -68,11 +65,10 @@ type value struct {
 }
 
 func parse(name string, text []byte) (*file, error) {
-	itsFormat, isKnown := formatOf(text)
-	if !isKnown {
+	f := &file{format: formatOf(text), name: name, text: text, metadata: map[string]string{}}
+	if f.read == nil {
 		return nil, errSyntax
 	}
-	f := &file{format: itsFormat, name: name, text: text, metadata: map[string]string{}}
 	if err := f.read(f); err != nil { // which may quote the file
 		return nil, errSyntax
 	}
@@ -99,7 +95,7 @@ func (f *file) readDotenv() error {
 	for line := range strings.Lines(string(f.text)) {
 		name, text, isAssignment := strings.Cut(strings.TrimRight(line, "\r\n"), "=")
 		switch {
-		case name == "", name[0] == '#':
+		case strings.TrimSpace(line) == "", line[0] == '#':
 		case !isAssignment:
 			return errSyntax
 		case strings.HasPrefix(name, "sops_"):

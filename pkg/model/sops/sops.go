@@ -21,8 +21,8 @@ import (
 // SecretPrefix begins the name of each secret of the cluster that has a decrypted file of a config for nodes.
 const SecretPrefix = "corebox-sops."
 
-// NeedsKey is the format of what a check without a cluster says about a file.
-const NeedsKey = "%s is encrypted with SOPS, so the cluster needs its key in --sops-key"
+// NeedsKey continues the name of a file, in a check without a cluster.
+const NeedsKey = " is encrypted with SOPS, so the cluster needs its key in --sops-key"
 
 var (
 	errSyntax    = errors.New("it is no valid file of SOPS; 'sops decrypt' says why")

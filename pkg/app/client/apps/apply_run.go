@@ -109,7 +109,7 @@ func (c *course) storeSecrets(ctx context.Context) {
 		if outcome := c.outcomeOf(d.Group); outcome != Planned && outcome != Unchanged {
 			continue
 		}
-		if err := d.StoreSecrets(ctx, c.client.Store); err != nil {
+		if err := c.client.groups().StoreSecrets(ctx, c.client.Store, d); err != nil {
 			c.end(d.Group, GroupResult{Outcome: Failed, Err: err})
 		}
 	}

@@ -127,7 +127,7 @@ type Draft struct {
 	unknown    []string // see project.Loaded
 	treatment  Treatment
 	unused     []string        // see readQuadlets
-	secrets    []secret.Secret // the decrypted files of a config that the cluster lacks
+	secrets    []secret.Secret // the decrypted files of a config
 }
 
 // isConfig reports whether a placed draft is a config for nodes.

@@ -12,6 +12,7 @@ import (
 	"io/fs"
 	"maps"
 	"path"
+	"reflect"
 	"slices"
 	"strings"
 	"time"
@@ -50,86 +51,63 @@ func ReadSOPSKeys(ctx context.Context, store clientv3.KV, name string) ([]byte, 
 	return s.Value, err
 }
 
-// decrypting has the local files of a config. An encrypted one reads as a marker.
-type decrypting struct {
+// masked has the local files of a config. One that is encrypted reads as a marker, and goes to found.
+type masked struct {
 	fs.ReadLinkFS
-	catalog    *Catalog
-	names      map[string]string // by marker
-	plaintexts map[string][]byte // likewise
-	secrets    []secret.Secret   // see Draft
-	unknown    []string          // likewise
-}
-
-func (c *Catalog) decryptIn(d *provision.Document, isBlind bool) *decrypting {
-	files, hasFiles := d.Files.(fs.ReadLinkFS)
-	all := &decrypting{ReadLinkFS: files, catalog: c, names: map[string]string{}, plaintexts: map[string][]byte{}}
-	if hasFiles && (isBlind || c.SOPSKeys != nil) {
-		d.Files = all
-	}
-	return all
+	found map[string]string // the names, by marker
 }
 
 // ReadFile implements fs.ReadFileFS.
-func (all *decrypting) ReadFile(name string) ([]byte, error) {
-	text, err := fs.ReadFile(all.ReadLinkFS, name)
-	if err != nil || !sops.IsEncrypted(text) {
-		return text, err
+func (m masked) ReadFile(name string) ([]byte, error) {
+	text, err := fs.ReadFile(m.ReadLinkFS, name)
+	if sops.IsEncrypted(text) {
+		text = fmt.Appendf(nil, "# %x", sha256.Sum256(append(text, name...)))
+		m.found[string(text)] = name
 	}
-	marker := fmt.Sprintf("# %x", sha256.Sum256(text))
-	all.names[marker], all.plaintexts[marker] = name, []byte(marker)
-	if all.catalog.SOPSKeys == nil {
-		all.unknown = lists.AppendNew(all.unknown, fmt.Sprintf(sops.NeedsKey, name))
-		return []byte(marker), nil
-	}
-	all.plaintexts[marker], _, err = sops.Decrypt(name, text, all.catalog.SOPSKeys)
-	if err != nil {
-		return nil, fmt.Errorf("cannot decrypt %s: %w", name, err)
-	}
-	return []byte(marker), nil
+	return text, err
 }
 
-func sourceOf(text string) string {
-	return "data:;base64," + base64.StdEncoding.EncodeToString([]byte(text))
+func sourceOf(text string) *string {
+	return new("data:;base64," + base64.StdEncoding.EncodeToString([]byte(text)))
 }
 
 func prefixOfSecrets(group string) string { return fmt.Sprintf("%s%.36s.", sops.SecretPrefix, group) }
 
-// link replaces the files of a bundle that have a marker, and has the units wait that read them.
-func (all *decrypting) link(group string, text []byte, selector labels.Selector) ([]byte, error) {
-	if len(all.names) == 0 {
-		return text, nil
-	}
+// linkToSecrets replaces the files of a bundle that have a marker, and has the units wait that read them.
+func (c *Catalog) linkToSecrets(d *Draft, files masked, selector labels.Selector) error {
 	var config types.Config
-	if err := json.Unmarshal(text, &config); err != nil {
-		return nil, err
-	}
-	model, storage := provision.NewModel(all.catalog.applets), &config.Storage
-	changes := model.WithReaders(model.Put(group, provision.Document{Name: group, Text: text}, new(document.Report))) // Bundle has checked it
-	for _, marker := range slices.Sorted(maps.Keys(all.names)) {
-		hasMarker := func(f types.File) bool { return f.Contents.Source != nil && *f.Contents.Source == sourceOf(marker) }
-		at, written := slices.IndexFunc(storage.Files, hasMarker), lists.Filter(changes, func(c change.Change) bool { return bytes.Contains(c.New.Data, []byte(marker)) })
+	_ = json.Unmarshal(d.Text, &config) // bundle has made and checked it
+	model, storage := provision.NewModel(c.applets), &config.Storage
+	changes := model.WithReaders(model.Put(d.Group, d.document(), new(document.Report)))
+	for _, marker := range slices.Sorted(maps.Keys(files.found)) {
+		name := files.found[marker]
+		at := slices.IndexFunc(storage.Files, func(f types.File) bool { return reflect.DeepEqual(f.Contents.Source, sourceOf(marker)) })
+		written := lists.Filter(changes, func(c change.Change) bool { return bytes.Contains(c.New.Data, []byte(marker)) })
 		if at < 0 || len(written) != 1 {
-			return nil, fmt.Errorf("%s is encrypted, so it has to be the content of one file", all.names[marker])
+			return fmt.Errorf("%s is encrypted, so it has to be the content of one file", name)
 		}
 		s, err := secretFor(storage.Files[at], written[0].New, usesAfter(changes))
-		s.Name = fmt.Sprintf("%s%.6x", prefixOfSecrets(group), sha256.Sum256(fmt.Append(nil, group, marker, selector, s.Owner, s.Mode)))
-		s.Selector, s.Value = selector, all.plaintexts[marker]
+		s.Name = fmt.Sprintf("%s%.6x", prefixOfSecrets(d.Group), sha256.Sum256(fmt.Append(nil, d.Group, marker, selector, s.Owner, s.Mode)))
+		s.Selector = selector
+		s.Value, _ = fs.ReadFile(files.ReadLinkFS, name) // Check refuses an empty value
+		if c.SOPSKeys == nil {
+			d.unknown, s.Value = append(d.unknown, name+sops.NeedsKey), []byte(marker)
+		} else if err == nil {
+			s.Value, _, err = sops.Decrypt(name, s.Value, c.SOPSKeys)
+		}
 		if err := cmp.Or(err, s.Check()); err != nil {
-			return nil, fmt.Errorf("cannot make a secret of the encrypted %s: %w", all.names[marker], err)
+			return fmt.Errorf("cannot make a secret of %s: %w", name, err)
 		}
-		if !slices.Contains(all.catalog.secrets, s.Name) {
-			all.secrets = append(all.secrets, s)
-		}
-		link := types.Link{Node: types.Node{Path: storage.Files[at].Path, Overwrite: storage.Files[at].Overwrite}}
-		link.Target = new(local.SecretsDir + "/" + s.Name)
-		storage.Files, storage.Links = slices.Delete(storage.Files, at, at+1), append(storage.Links, link)
+		link := types.Link{Path: storage.Files[at].Path, Overwrite: storage.Files[at].Overwrite, Target: new(local.SecretsDir + "/" + s.Name)}
+		d.secrets, storage.Files, storage.Links = append(d.secrets, s), slices.Delete(storage.Files, at, at+1), append(storage.Links, link)
+		wait := types.Resource{Source: sourceOf(fmt.Sprintf("[Unit]\nRequires=corebox-secret@%s.service\nAfter=corebox-secret@%[1]s.service\n", s.Name))}
 		for _, reader := range written[0].Readers {
-			dropIn := types.File{Node: types.Node{Path: fmt.Sprintf("/etc/systemd/system/%s.d/%s.conf", strings.ReplaceAll(reader.Unit, "*", ""), s.Name)}}
-			dropIn.Contents.Source = new(sourceOf(fmt.Sprintf("[Unit]\nRequires=corebox-secret@%s.service\nAfter=corebox-secret@%[1]s.service\n", s.Name)))
-			storage.Files = append(storage.Files, dropIn)
+			dropIn := fmt.Sprintf("/etc/systemd/system/%s.d/%s.conf", strings.ReplaceAll(reader.Unit, "*", ""), s.Name)
+			storage.Files = append(storage.Files, types.File{Path: dropIn, Contents: wait})
 		}
 	}
-	return json.MarshalIndent(config, "", "  ")
+	d.Text, _ = json.MarshalIndent(config, "", "  ") // it was JSON before
+	return nil
 }
 
 // secretFor gives a secret the owner of its file, or the user of the container that mounts that.
@@ -149,11 +127,10 @@ func secretFor(f types.File, e change.Entry, all uses) (s secret.Secret, err err
 	return s, nil
 }
 
-// StoreSecrets stores the decrypted files of a config.
-func (d Draft) StoreSecrets(ctx context.Context, store clientv3.KV) error {
-	for _, s := range d.secrets {
-		_, err := secret.Set(ctx, store, s.Name, time.Now(), func(stored *secret.Secret) error { *stored = s; return nil })
-		if err != nil {
+// StoreSecrets stores the decrypted files of a config that the cluster lacked when a directory was read.
+func (c *Catalog) StoreSecrets(ctx context.Context, store clientv3.KV, d Draft) error {
+	for _, s := range lists.Filter(d.secrets, func(s secret.Secret) bool { return !slices.Contains(c.secrets, s.Name) }) {
+		if _, err := secret.Set(ctx, store, s.Name, time.Now(), func(stored *secret.Secret) error { *stored = s; return nil }); err != nil {
 			return fmt.Errorf("cannot store the secret %s: %w", s.Name, err)
 		}
 	}

@@ -7,6 +7,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"io/fs"
 	"os"
 	"path/filepath"
 	"regexp"
@@ -94,17 +95,22 @@ func (c *Catalog) readFiles(ctx context.Context, name string, s source) (Draft, 
 	if err != nil {
 		return Draft{}, options, err
 	}
-	encrypted := c.decryptIn(&d, s.isBlind)
+	files := masked{found: map[string]string{}}
+	if inner, hasFiles := d.Files.(fs.ReadLinkFS); hasFiles && (s.isBlind || c.SOPSKeys != nil) {
+		files.ReadLinkFS = inner
+		d.Files = files
+	}
 	text, warnings, err := bundle(name, d, c.applets, s.Log)
-	if err == nil {
-		text, err = encrypted.link(name, text, slices.Concat(*cmp.Or(s.selector, new(labels.Selector)), *cmp.Or(options.Selector, new(labels.Selector))))
+	read := Draft{Group: name, Text: text}
+	if err == nil && len(files.found) > 0 {
+		err = c.linkToSecrets(&read, files, slices.Concat(*cmp.Or(s.selector, new(labels.Selector)), *cmp.Or(options.Selector, new(labels.Selector))))
 	}
 	if err != nil {
 		return Draft{}, options, err
 	}
-	draft := c.Draft(name, c.textFor(ctx, name, text, options))
-	draft.warnings, draft.content = warnings, contentOf(project.Loaded{Source: withoutOptionsComment(text), Options: options})
-	draft.unused, draft.unknown, draft.secrets = unused, encrypted.unknown, encrypted.secrets
+	draft := c.Draft(name, c.textFor(ctx, name, read.Text, options))
+	draft.warnings, draft.content = warnings, contentOf(project.Loaded{Source: withoutOptionsComment(read.Text), Options: options})
+	draft.unused, draft.unknown, draft.secrets = unused, read.unknown, read.secrets
 	return draft, options, nil
 }
 
