@@ -40,8 +40,8 @@ func formatOf(text []byte) format {
 	return lists.First([]format{
 		{`(?s)\A\{.*"mac":\s*"ENC\[.*"version":\s*"[^"]*"\s*\}\s*\}\s*\z`, `(?s)\A(.*),\s*"sops":.*(\})`, (*file).readTree, quoteJSON},
 		{`(?m)^sops_mac=ENC\[`, `(?m)^(?:sops_|#` + commentPattern + `).*\n?`, (*file).readDotenv, strings.NewReplacer("\n", `\n`).Replace},
-		{`(?ms)^\[sops\].*^mac *= *ENC\[`, `(?m)^\[sops\].*(?:\n\w.*)*|^[;#] *` + commentPattern, (*file).readINI, quoteINI},
-		{`(?ms)^sops:.*^ +mac: ENC\[`, `(?m)^sops:.*(?:\n(?:[ \r].*)?$)*|(?:#|- )` + commentPattern, (*file).readTree, strconv.Quote},
+		{`(?ms)^\[sops\].*^mac *= *ENC\[`, `(?ms)^\[sops\].*?(^\[|\z)|^[;#] *` + commentPattern, (*file).readINI, quoteINI},
+		{`(?ms)^sops:.*^ +mac: ENC\[`, `(?m)^sops:.*(?:\n(?: .*)?$)*|(?:#|- )` + commentPattern, (*file).readTree, strconv.Quote},
 	}, func(f format) bool { return regexp.MustCompile(f.mac).Match(text) })
 }
 
@@ -65,7 +65,7 @@ type value struct {
 }
 
 func parse(name string, text []byte) (*file, error) {
-	f := &file{format: formatOf(text), name: name, text: text, metadata: map[string]string{}}
+	f := &file{format: formatOf(text), name: name, text: bytes.ReplaceAll(text, []byte("\r\n"), []byte("\n")), metadata: map[string]string{}}
 	if f.read == nil {
 		return nil, errSyntax
 	}
@@ -93,7 +93,7 @@ func (f *file) add(text string, keys ...string) {
 
 func (f *file) readDotenv() error {
 	for line := range strings.Lines(string(f.text)) {
-		name, text, isAssignment := strings.Cut(strings.TrimRight(line, "\r\n"), "=")
+		name, text, isAssignment := strings.Cut(strings.TrimSuffix(line, "\n"), "=")
 		switch {
 		case strings.TrimSpace(line) == "", line[0] == '#':
 		case !isAssignment:
@@ -155,14 +155,15 @@ func (f *file) addNode(n *yaml.Node, keys []string) {
 
 // render puts the text of each value in the place of its ciphertext.
 func (f *file) render() []byte {
-	hasOnlyData := len(f.values) == 1 && slices.Equal(f.values[0].path, []string{"data"})
-	if hasOnlyData && f.text[0] == '{' && path.Ext(f.name) != ".json" { // that is the binary format
+	isJSON, hasOnlyData := f.text[0] == '{', len(f.values) == 1 && slices.Equal(f.values[0].path, []string{"data"})
+	if isJSON && hasOnlyData && path.Ext(f.name) != ".json" { // that is the binary format
 		return []byte(f.values[0].text)
 	}
 	var pairs []string
 	for _, v := range f.values {
 		plain, literal := f.quote(v.text), strings.NewReplacer("True", "true", "False", "false").Replace(v.text)
-		if !strings.HasSuffix(v.ciphertext, ",type:str]") && json.Valid([]byte(literal)) { // a number or a boolean
+		isTime := strings.HasSuffix(v.ciphertext, ",type:time]") && strings.Trim(v.text, "0123456789+-.:TZ") == "" && !isJSON
+		if isTime || !strings.HasSuffix(v.ciphertext, ",type:str]") && json.Valid([]byte(literal)) { // the MAC does not cover the type
 			plain = literal
 		}
 		if v.ciphertext != "" {

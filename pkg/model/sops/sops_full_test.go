@@ -63,6 +63,12 @@ func TestWhatSOPSEncrypts(t *testing.T) {
 		requireDecrypts(t, sample, encrypted, run("decrypt "+filepath.Join(dir, sample)))
 	}
 
+	postQuantum, err := age.GenerateHybridIdentity()
+	require.NoError(t, err)
+	_, hidden, err := Decrypt("app.env", run(fmt.Sprintf("encrypt --age %s testdata/plain/app.env", postQuantum.Recipient())), []byte(postQuantum.String()))
+	require.NoError(t, err)
+	require.Contains(t, hidden, password)
+
 	groups := fmt.Sprintf("creation_rules: [{key_groups: [{age: [%s]}, {age: [%s]}]}]", own, stranger.Recipient())
 	require.NoError(t, os.WriteFile(dir+"/groups.yaml", []byte(groups), 0o644))
 	_, _, err = Decrypt("groups.app.env", encrypt("groups.app.env", "--config "+dir+"/groups.yaml"), read(t, "keys"))
