@@ -1,10 +1,13 @@
 package nodectl
 
 import (
+	"flag"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/stretchr/testify/require"
+	ucli "github.com/urfave/cli/v2"
 
 	"github.com/corebox-os/corebox/pkg/control/following"
 	"github.com/corebox-os/corebox/pkg/control/rollout"
@@ -73,4 +76,16 @@ risk        shop: service db is removed
 to consent  nodectl follow --approve `+s.Dossiers["shop"].ApprovalCode("shop")+`
 note        site: it is down for a while
 `, got)
+}
+
+func TestTheKeyForSOPSStaysUntilItIsOff(t *testing.T) {
+	now := gitsource.Settings{URL: "https://git.test/fleet", Interval: time.Minute, SOPSKey: "old"}
+	for line, want := range map[string]string{"https://other.test/fleet": "old", "--sops-key new": "new", "--sops-key off": ""} {
+		flags := flag.NewFlagSet("follow", flag.ContinueOnError)
+		flags.String("sops-key", "", "")
+		require.NoError(t, flags.Parse(strings.Fields(line)))
+		next, err := followSettings(ucli.NewContext(nil, flags, nil), now)
+		require.NoError(t, err)
+		require.Equal(t, want, next.SOPSKey, line)
+	}
 }

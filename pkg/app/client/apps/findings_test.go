@@ -46,7 +46,7 @@ func TestOnlyAFileThatCameFromGitMayGoUnasked(t *testing.T) {
 
 func TestAQuadletDirectoryKeepsTheFilesThatGitIgnores(t *testing.T) {
 	c := newCluster(t)
-	const container = "[Container]\nImage=web:1\n"
+	const container = "[Container]\nImage=web:1\nEnvironmentFile=web.env\n"
 	byHand := butane("", "/etc/containers/systemd/web.container", container, "/etc/containers/systemd/web.env", "A=1")
 	c.mustApply(directory{"web.bu": byHand}, ApplyRequest{}, "web 1 rolled out")
 	require.ErrorContains(t, c.commit(1, directory{"web/web.container": container}), "never came from Git: /etc/containers/systemd/web.env")

@@ -108,14 +108,14 @@ func followingBlog(t *testing.T) *cluster {
 		return nil
 	})
 	require.NoError(t, err)
-	c.put(layout.FollowSettings, encode(gitsource.Settings{URL: "https://git.test/fleet", Secret: "git-token"}))
+	c.put(layout.FollowSettings, encode(gitsource.Settings{URL: "https://git.test/fleet", Secret: "git-token", SOPSKey: "sops-key"}))
 	c.put(layout.FollowState, encode(gitsource.State{Groups: map[string]string{"blog": ""}}))
 	return c
 }
 
 func TestFollowingNeedsItsSecrets(t *testing.T) {
 	c := followingBlog(t)
-	for name, want := range map[string]int{"git-token": 1, "blog.env": 1, "blog.key": 0, "other.env": 0} {
+	for name, want := range map[string]int{"git-token": 1, "sops-key": 1, "blog.env": 1, "blog.key": 0, "other.env": 0} {
 		client := c.nodectl()
 		require.NoError(t, client.reader().NeedCatalog(t.Context()))
 		client.groups().Live = nil // the model of a node names no units
