@@ -112,7 +112,10 @@ func (c *Catalog) linkToSecrets(d *Draft, files masked, selector labels.Selector
 
 // secretFor gives a secret the owner of its file, or the user of the container that mounts that.
 func secretFor(f types.File, e change.Entry, all uses) (s secret.Secret, err error) {
-	s.Owner, s.Mode = fmt.Sprintf("%d:%d", e.UID, e.GID), secret.DefaultMode|fs.FileMode(e.Mode&0o040)
+	s.Owner, s.Mode = fmt.Sprintf("%d:%d", e.UID, e.GID), secret.DefaultMode
+	if e.GID != 0 {
+		s.Mode |= fs.FileMode(e.Mode & 0o040)
+	}
 	if mount := lists.First(all.of(f.Path), use.isMount); mount.user != "" && e.UID == 0 {
 		s.Owner = mount.user
 	}

@@ -40,7 +40,10 @@ func (all Directory) Refusal(group string, err error) *ConfigError {
 		e.Line, e.Err = refused.first.Line, nil
 		for _, problem := range refused.problems {
 			if !problem.Warning {
-				problem.File = e.File
+				problem.File = all.request.fileOf(problem.File)
+				if !strings.HasPrefix(problem.File, e.File+"/") { // as for a file in a directory of Quadlet files
+					problem.File = e.File
+				}
 				e.Err = errors.Join(e.Err, errors.New(problem.String()))
 			}
 		}

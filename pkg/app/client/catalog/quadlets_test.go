@@ -105,6 +105,10 @@ func TestAnErrorCitesTheOwnersFile(t *testing.T) {
 	require.Contains(t, report, dir+"/shop/shop.container: ")
 	require.Contains(t, report, dir+"/mail.container: ")
 	require.NotRegexp(t, `NOTES|storage\.files`, report)
+
+	_, err := New(records.New(), nil).Read(t.Context(), "shop", plan.Source{Files: []string{dir + "/shop"}, Log: io.Discard})
+	all := Directory{request: DirectoryRequest{Dir: dir}, Files: map[string]string{"shop": "shop"}}
+	require.ErrorContains(t, all.Refusal("shop", err), "shop/shop.container: ")
 }
 
 func ofSOPS(t *testing.T, name string) string {
