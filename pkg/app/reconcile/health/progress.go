@@ -202,6 +202,8 @@ var (
 	failure = sync.OnceValue(func() *regexp.Regexp {
 		return regexp.MustCompile(`(?i)error|exception|fatal|panic|fail|cannot|could not|unable|retry|trying again`)
 	})
+	// tableName matches names such as failed_jobs, which tell of no failure.
+	tableName = sync.OnceValue(func() *regexp.Regexp { return regexp.MustCompile(`\b[a-z]+(_[a-z]+)+\b`) })
 	// countOfFailures is a part of a line of progress, as in "500 rows, 0 errors".
 	countOfFailures = sync.OnceValue(func() *regexp.Regexp {
 		return regexp.MustCompile(`(?i)\b0 (error|fail)|(error|fail)\w*"?[=:] ?0([\s,;)}]|$)`)
@@ -211,7 +213,8 @@ var (
 // hasFailure reports whether some output has a line that tells of a failure, and that was seen before.
 func (seen *seenLines) hasFailure(output string) bool {
 	for line := range strings.Lines(output) {
-		if (*seen)[withoutDigits(line)] && failure().MatchString(line) && !countOfFailures().MatchString(line) {
+		tellsOfFailure := failure().MatchString(tableName().ReplaceAllString(line, "")) && !countOfFailures().MatchString(line)
+		if tellsOfFailure && (*seen)[withoutDigits(line)] {
 			return true
 		}
 	}

@@ -103,3 +103,11 @@ func TestWhenAnApplicationThatAnswersHasComeToRest(t *testing.T) {
 		require.Equal(t, c.doubt, isBusy, name)
 	}
 }
+
+func TestTheNameOfATableIsNoFailure(t *testing.T) {
+	for line, want := range map[string]bool{"copying failed_jobs: 5\n": false, "SQLITE_ERROR in failed_jobs\n": true} {
+		var seen seenLines
+		seen.note(line)
+		require.Equal(t, want, seen.hasFailure(line), line)
+	}
+}
