@@ -9,6 +9,7 @@ import (
 	"maps"
 	"slices"
 	"sync"
+	"time"
 
 	"github.com/dustin/go-humanize/english"
 
@@ -92,7 +93,7 @@ func (l *ledger) Treat(w catalog.Wanted) catalog.Treatment {
 		e.Commit, e.IsUnreadable, e.Notes = commit, false, nil
 	}
 	if e.Content != w.Content {
-		e.Result, e.Dossier = gitsource.Result{Commit: e.Commit, Before: h.before}, gitsource.Dossier{Content: w.Content}
+		e.Result, e.Dossier = gitsource.Result{Commit: e.Commit, Before: h.before}, gitsource.Dossier{Content: w.Content, Since: time.Now().UTC()}
 	}
 	if e.Before == 0 && h.personSince(0) != "" { // who has created the group since its plan, as by a rename
 		e.Risks = nil
@@ -131,6 +132,13 @@ func (l *ledger) AuthorOf(group string) string {
 		return e.Commit.AsAuthor()
 	}
 	return l.attempt.Commit.AsAuthor()
+}
+
+// WantedSince implements apps.Ledger.
+func (l *ledger) WantedSince(group string) time.Time {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return l.entry(group).Since
 }
 
 // CameTogether implements apps.Ledger.

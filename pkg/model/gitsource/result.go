@@ -7,6 +7,7 @@ import (
 	"maps"
 	"slices"
 	"strings"
+	"time"
 )
 
 // A Result is what the repository wants of one group, and how far that has got. Every role may read it, so it quotes no config.
@@ -56,6 +57,8 @@ func Worst(results map[string]Result) Outcome {
 type Dossier struct {
 	// Content is a digest of the group's files and variables. It does not depend on what a tag stands for.
 	Content string `json:"content,omitempty"`
+	// Since is when this content was first read.
+	Since time.Time `json:"since,omitzero"`
 	// WasApplied says that this content has run, whatever has become of the group since.
 	WasApplied bool `json:"applied,omitempty"`
 	// IsUnreadable says that the group's files have a fault. Content is then from before that.

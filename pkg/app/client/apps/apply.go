@@ -7,6 +7,7 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"time"
 
 	"github.com/corebox-os/corebox/pkg/app/client/catalog"
 	"github.com/corebox-os/corebox/pkg/app/client/plan"
@@ -75,6 +76,8 @@ type Ledger interface {
 	Consents(group string, risks []MissingConsent) bool
 	// AuthorOf returns the author of a group's revision.
 	AuthorOf(group string) string
+	// WantedSince returns when the group's content was first read, or the zero value.
+	WantedSince(group string) time.Time
 	// CameTogether reports whether one commit has changed two groups.
 	CameTogether(a, b string) bool
 	// Note takes a line about a group, or about the directory for "". Any role may read one that is public.

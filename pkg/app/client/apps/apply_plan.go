@@ -187,6 +187,9 @@ func (a *DirectoryChange) takePlan(change *Change) {
 
 func (a *DirectoryChange) planDraft(ctx context.Context, c *Client, d catalog.Draft, followsOthers bool) (*Change, error) {
 	r, all := a.request, slices.Concat(a.dir.Steps...)
+	if err := a.checkLateNodes(c.groups(), d); err != nil {
+		return nil, err
+	}
 	handsOver := slices.ContainsFunc(all, func(other catalog.Draft) bool { return slices.Contains(other.After, d.Group) })
 	c.reader().Declare(d)
 	change, err := c.Plan(ctx, plan.Intent{
