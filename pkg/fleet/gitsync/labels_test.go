@@ -90,7 +90,7 @@ func TestTakingALabelAwayNeedsConsent(t *testing.T) {
 		s.push(map[string]string{clusterfile.Name: ""})
 		s.requireTable("corebox.yaml/nodes c3 needs consent", "web c1 applied")
 		s.requireLabels("n1", "rack=7,role=web", "rack=7")
-		s.approve(s.snapshot().Dossiers[clusterfile.NodesPart].ApprovalCode(clusterfile.NodesPart))
+		s.approve(s.snapshot().Dossiers[clusterfile.NodesSection].ApprovalCode(clusterfile.NodesSection))
 		s.requireLabels("n1", "rack=7", "rack=7")
 		require.Nil(t, s.store.Get(layout.DeclaredLabels+"n1"))
 	})
@@ -108,7 +108,7 @@ func TestOnlyACommitReplacesALabelByHand(t *testing.T) {
 
 		s.push(declaring("n1: {labels: {role: db, zone: a}}"))
 		s.labelByHand("n1", registry.Labels{"zone": "mine"})
-		s.approve(s.snapshot().Dossiers[clusterfile.NodesPart].ApprovalCode(clusterfile.NodesPart))
+		s.approve(s.snapshot().Dossiers[clusterfile.NodesSection].ApprovalCode(clusterfile.NodesSection))
 		s.requireLabels("n1", "role=db,zone=mine", "zone=mine")
 	})
 }

@@ -257,7 +257,7 @@ func (l *ledger) into(p progress) progress {
 			continue
 		}
 		p.Results[name], p.dossiers[name] = e.Result, e.Dossier
-		if clusterfile.IsPart(name) {
+		if clusterfile.IsSection(name) {
 			continue
 		}
 		groups[name] = cmp.Or(e.digest, groups[name])

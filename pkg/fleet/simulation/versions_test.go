@@ -87,10 +87,10 @@ func (f *fleet) approveVersion() error {
 	if err == nil {
 		err = s.ReadDetails(ctx, f.operator.Client)
 	}
-	if err != nil || !slices.Contains(s.Waiting(s.Dossiers), clusterfile.OSPart) {
+	if err != nil || !slices.Contains(s.Waiting(s.Dossiers), clusterfile.OSSection) {
 		return err
 	}
-	next, _, err := s.Approve(s.Dossiers[clusterfile.OSPart].ApprovalCode(clusterfile.OSPart), s.Dossiers)
+	next, _, err := s.Approve(s.Dossiers[clusterfile.OSSection].ApprovalCode(clusterfile.OSSection), s.Dossiers)
 	if err != nil {
 		return err
 	}

@@ -11,15 +11,15 @@ import (
 // Name is the file's name, at the top of a directory that is applied or followed.
 const Name = "corebox.yaml"
 
-// The parts of the file. Each succeeds or fails on its own, as a group does, and no group can have such a name.
+// The sections of the file. Each succeeds or fails on its own, as a group does, and no group can have such a name.
 const (
-	NodesPart  = Name + "/nodes"
-	OSPart     = Name + "/os"
-	GroupsPart = Name + "/groups"
+	NodesSection  = Name + "/nodes"
+	OSSection     = Name + "/os"
+	GroupsSection = Name + "/groups"
 )
 
-// IsPart tells the name of a part from that of a group.
-func IsPart(name string) bool { return strings.HasPrefix(name, Name+"/") }
+// IsSection tells the name of a section from that of a group.
+func IsSection(name string) bool { return strings.HasPrefix(name, Name+"/") }
 
 // A File is the zero value for a directory that has none.
 type File struct {

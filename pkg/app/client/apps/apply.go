@@ -146,8 +146,8 @@ type DirectoryChange struct {
 	// older has the unchanged groups that are from a later commit. goesBack names the groups that need consent for that.
 	older    []catalog.Draft
 	goesBack []string
-	// parts are those of corebox.yaml that are not refused. relabelled has the nodes whose labels they change, as those will be.
-	parts      []*part
+	// sections are those of corebox.yaml that are not refused. relabelled has the nodes whose labels they change, as those will be.
+	sections   []*section
 	relabelled []registry.Node
 
 	mu     sync.Mutex // guards result while it runs
@@ -176,7 +176,7 @@ func (c *Client) ProposeDirectory(ctx context.Context, r ApplyRequest) (a *Direc
 	}
 	a.dir, err = catalog.OpenDirectory(request)
 	if err == nil {
-		err = a.planParts(ctx)
+		err = a.planSections(ctx)
 	}
 	if err == nil {
 		a.dir, err = c.groups().ReadDirectory(ctx, a.dir)
@@ -203,7 +203,7 @@ func (c *Client) ProposeDirectory(ctx context.Context, r ApplyRequest) (a *Direc
 // Result returns what is known of the groups so far. It must not be called during Run.
 func (a *DirectoryChange) Result() ApplyResult {
 	result := a.result
-	result.Groups = slices.Concat(lists.Map(a.parts, func(p *part) GroupResult { return p.result }), result.Groups)
+	result.Groups = slices.Concat(lists.Map(a.sections, func(p *section) GroupResult { return p.result }), result.Groups)
 	return result
 }
 
@@ -295,7 +295,7 @@ func (a *DirectoryChange) resultOf(group string) *GroupResult {
 // groupError names the group once. The errors of a rollout begin with it already.
 func groupError(group string, err error) error {
 	switch text := err.Error(); {
-	case clusterfile.IsPart(group):
+	case clusterfile.IsSection(group):
 		return fmt.Errorf("%s: %w", group, err)
 	case strings.HasPrefix(text, "group "+group+": "):
 		return err

@@ -66,7 +66,7 @@ func (a *DirectoryChange) needConsentToStartEmpty(group string) {
 // obtainConsent asks a person once for the whole directory.
 func (a *DirectoryChange) obtainConsent() error {
 	var missing []MissingConsent
-	for _, p := range a.parts {
+	for _, p := range a.sections {
 		missing = append(missing, a.risks[p.result.Name]...)
 	}
 	for _, d := range a.drafts() {

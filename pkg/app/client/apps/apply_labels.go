@@ -18,7 +18,7 @@ import (
 
 // This file plans the labels of corebox.yaml. See docs/adr/0266-declared-labels.md.
 
-func (a *DirectoryChange) planLabels(ctx context.Context) (*part, error) {
+func (a *DirectoryChange) planLabels(ctx context.Context) (*section, error) {
 	var nodes map[string]registry.Node
 	var declared map[string]registry.Declaration
 	stored := keyspace.NewCopy(registry.Nodes.Into(&nodes), registry.Declarations.Into(&declared))
@@ -34,7 +34,7 @@ func (a *DirectoryChange) planLabels(ctx context.Context) (*part, error) {
 		return nil, nil
 	}
 	slices.Sort(names)
-	p := &part{content: rollout.Digest(fmt.Append(nil, a.dir.Cluster.Nodes))} // fmt sorts the keys
+	p := &section{content: rollout.Digest(fmt.Append(nil, a.dir.Cluster.Nodes))} // fmt sorts the keys
 	var changes []run.Labelling
 	for _, name := range slices.Compact(names) {
 		change, err := a.labellingOf(name, declared[name], nodes[name])
@@ -99,13 +99,13 @@ func (a *DirectoryChange) labellingOf(name string, old registry.Declaration, bef
 	return change, nil
 }
 
-// addEffectsOfLabels adds to a part what ProposeLabels would show for a.relabelled.
-func (a *DirectoryChange) addEffectsOfLabels(ctx context.Context, p *part) {
+// addEffectsOfLabels adds to a section what ProposeLabels would show for a.relabelled.
+func (a *DirectoryChange) addEffectsOfLabels(ctx context.Context, p *section) {
 	c := a.client
 	all, err := c.groups().Relabellings(ctx, a.relabelled)
 	if err != nil {
 		c.Warn(err.Error())
-		p.risks = append(p.risks, partRisk{id: "unknown", text: "it is unknown what this does to the groups", summary: "changes labels with an unknown effect"})
+		p.risks = append(p.risks, sectionRisk{id: "unknown", text: "it is unknown what this does to the groups", summary: "changes labels with an unknown effect"})
 	}
 	for _, r := range all {
 		effect := r.Plan()
@@ -116,7 +116,7 @@ func (a *DirectoryChange) addEffectsOfLabels(ctx context.Context, p *part) {
 		}
 		for _, risk := range effect.Needing(plan.Intent{Verb: plan.Relabel, Words: c.Words}) {
 			text := group + ": " + risk.Text(c.Words, group)
-			p.risks = append(p.risks, partRisk{id: text, text: text, summary: plan.Summarize([]plan.Risk{risk}, group)})
+			p.risks = append(p.risks, sectionRisk{id: text, text: text, summary: plan.Summarize([]plan.Risk{risk}, group)})
 		}
 	}
 	for _, n := range a.relabelled {

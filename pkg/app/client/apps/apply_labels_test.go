@@ -40,7 +40,7 @@ func TestTwoDirectoriesDoNotFightOverANode(t *testing.T) {
 func TestADeployerSetsNoLabels(t *testing.T) {
 	c := newCluster(t)
 	require.NoError(t, c.applyLabels("a", "role: db").err)
-	planAsDeployer := func(role string, isDryRun bool) (*part, error) {
+	planAsDeployer := func(role string, isDryRun bool) (*section, error) {
 		client := c.nodectl()
 		groups, err := catalog.OpenAt(t.Context(), c.store, c.store, accessAs(t, layout.Deployer, "web"))
 		require.NoError(t, err)

@@ -16,7 +16,7 @@ import (
 
 // This file plans `os` of corebox.yaml. Package upgrades decides what that means for the releases.
 
-func (a *DirectoryChange) planOS(ctx context.Context) (*part, error) {
+func (a *DirectoryChange) planOS(ctx context.Context) (*section, error) {
 	state, err := upgrades.Read(ctx, a.client.Store)
 	if err != nil {
 		return nil, errcode.NoStore.Mark(err)
@@ -26,7 +26,7 @@ func (a *DirectoryChange) planOS(ctx context.Context) (*part, error) {
 	if !isConcerned {
 		return nil, nil
 	}
-	p := &part{content: rollout.Digest([]byte("os " + d.String()))}
+	p := &section{content: rollout.Digest([]byte("os " + d.String()))}
 	if d.String() == earlier.String() && d.Origin == earlier.Origin && d.IsFollowed == earlier.IsFollowed {
 		return p, nil
 	}
@@ -38,7 +38,7 @@ func (a *DirectoryChange) planOS(ctx context.Context) (*part, error) {
 	if len(givenUp) > 0 {
 		summary := fmt.Sprintf("goes back from %s to the older version %s", strings.Join(givenUp, " and "), d.Version)
 		text := "this " + summary + "; the nodes reboot outside their windows too, and their data stays as it is"
-		p.risks = []partRisk{{id: "older than " + strings.Join(givenUp, " "), text: text, summary: summary}}
+		p.risks = []sectionRisk{{id: "older than " + strings.Join(givenUp, " "), text: text, summary: summary}}
 	}
 	next := state
 	next.Orders = state.Declaring(d, givenUp, a.client.Author, time.Now())

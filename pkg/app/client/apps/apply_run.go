@@ -41,7 +41,7 @@ func (a *DirectoryChange) Run(ctx context.Context) (ApplyResult, error) {
 		a.result.Differs = a.result.Differs || len(a.dir.Steps)+len(a.result.Drifted) > 0
 		return a.Result(), nil
 	}
-	a.runParts(ctx)
+	a.runSections(ctx)
 	a.keepLaterCommits()
 	if err := a.client.runner().MarkApplied(ctx, a.client.groups(), a.dir.Unchanged); err != nil {
 		return a.Result(), err

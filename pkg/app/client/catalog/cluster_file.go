@@ -18,7 +18,7 @@ import (
 
 // This file reads corebox.yaml.
 
-// readClusterFile returns the faults of the nodes and of the OS by part, because they hold up no group. Any other fault is an error.
+// readClusterFile returns the faults of the nodes and of the OS by section, because they hold up no group. Any other fault is an error.
 func readClusterFile(dir string) (f clusterfile.File, faults map[string]error, err error) {
 	name := filepath.Join(dir, clusterfile.Name)
 	text, err := os.ReadFile(name)
@@ -43,7 +43,7 @@ func readClusterFile(dir string) (f clusterfile.File, faults map[string]error, e
 	if !top.Empty() && slices.ContainsFunc(top.Children, isGroups) && len(f.Groups) == 0 {
 		whole.Errorf(lists.First(top.Children, isGroups).At, "it has no entry; add one, or remove the key")
 	}
-	return f, map[string]error{clusterfile.NodesPart: refusalOf(&nodes), clusterfile.OSPart: refusalOf(&system)}, refusalOf(&whole)
+	return f, map[string]error{clusterfile.NodesSection: refusalOf(&nodes), clusterfile.OSSection: refusalOf(&system)}, refusalOf(&whole)
 }
 
 // refusalOf returns nil for a report without errors.

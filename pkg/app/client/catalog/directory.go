@@ -79,7 +79,7 @@ type Directory struct {
 	// OfOthers has the groups of other directories, by their origin.
 	OfOthers map[string][]string
 
-	// Cluster is the directory's corebox.yaml. Faults has those of its parts too.
+	// Cluster is the directory's corebox.yaml. Faults has those of its sections too.
 	Cluster clusterfile.File
 
 	request DirectoryRequest
@@ -102,7 +102,7 @@ func OpenDirectory(r DirectoryRequest) (all Directory, err error) {
 		return all, err
 	}
 	if errors.Is(err, provision.ErrRefused) {
-		whole := all.Refusal(clusterfile.GroupsPart, err)
+		whole := all.Refusal(clusterfile.GroupsSection, err)
 		whole.Group = ""
 		return all, whole
 	}
@@ -110,9 +110,9 @@ func OpenDirectory(r DirectoryRequest) (all Directory, err error) {
 		return all, &ConfigError{File: ".", Err: err}
 	}
 	all.Cluster = all.listed.cluster
-	for _, part := range slices.Sorted(maps.Keys(all.listed.ofParts)) {
-		if fault := all.listed.ofParts[part]; fault != nil {
-			all.refuse(part, fault)
+	for _, section := range slices.Sorted(maps.Keys(all.listed.ofSections)) {
+		if fault := all.listed.ofSections[section]; fault != nil {
+			all.refuse(section, fault)
 		}
 	}
 	return all, nil
@@ -296,7 +296,7 @@ func (c *Catalog) findExtra(ctx context.Context, all *Directory, ignored map[str
 		case ignored[name] != "": // pruning would take a slip for a deletion
 			all.Files[name] = r.fileOf(ignored[name])
 			all.refuse(name, fmt.Errorf("%s has the name of a group, but is no config; rename or remove it", ignored[name]))
-		case r.Prune && all.Faults.Has(clusterfile.GroupsPart):
+		case r.Prune && all.Faults.Has(clusterfile.GroupsSection):
 			all.Files[name] = clusterfile.Name
 			all.refuse(name, fmt.Errorf("it is not deleted while an entry of %s matches no config", clusterfile.Name))
 		case r.Prune:

@@ -41,7 +41,7 @@ func (l *listing) addEntries(dir, checkout string, entries []clusterfile.Group) 
 			report.Errorf(at, "%s: %v", g.Path, cmp.Or(err, errors.New("no config is there; correct the path, or remove the entry")))
 		}
 	}
-	l.ofParts[clusterfile.GroupsPart] = refusalOf(&report)
+	l.ofSections[clusterfile.GroupsSection] = refusalOf(&report)
 }
 
 // matchesOf skips hidden files, as a shell does. For the file that Compose would choose in a directory, it returns that directory.

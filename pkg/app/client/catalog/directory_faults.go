@@ -20,9 +20,9 @@ type ConfigError struct {
 
 func (e *ConfigError) Error() string {
 	switch {
-	case e.Group == "", e.Line > 0 && clusterfile.IsPart(e.Group): // which begins with the file
+	case e.Group == "", e.Line > 0 && clusterfile.IsSection(e.Group): // which begins with the file
 		return e.Err.Error()
-	case clusterfile.IsPart(e.Group):
+	case clusterfile.IsSection(e.Group):
 		return fmt.Sprintf("%s: %v", e.Group, e.Err)
 	}
 	return fmt.Sprintf("group %s: %v", e.Group, e.Err)
@@ -33,7 +33,7 @@ func (e *ConfigError) Unwrap() error { return e.Err }
 // Refusal returns an error with the file and the line of its cause.
 func (all Directory) Refusal(group string, err error) *ConfigError {
 	e := &ConfigError{Group: group, File: all.Files[group], Err: err}
-	if clusterfile.IsPart(group) {
+	if clusterfile.IsSection(group) {
 		e.File = clusterfile.Name
 	}
 	if refused, isRefused := errors.AsType[refusedError](err); isRefused {

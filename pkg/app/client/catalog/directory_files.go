@@ -22,9 +22,9 @@ type listing struct {
 	faults           map[string]error // of some configs
 	misses           []string         // the paths that are ignored
 
-	cluster clusterfile.File
-	entries map[string]clusterfile.Group // that have named the configs
-	ofParts map[string]error             // nil for a part without a fault
+	cluster    clusterfile.File
+	entries    map[string]clusterfile.Group // that have named the configs
+	ofSections map[string]error             // nil for a section without a fault
 }
 
 // listConfigs takes the checkout that the directory is in, or "".
@@ -34,7 +34,7 @@ func listConfigs(dir, checkout string) (listing, error) {
 	if err != nil {
 		return l, err
 	}
-	l.cluster, l.ofParts, err = readClusterFile(dir)
+	l.cluster, l.ofSections, err = readClusterFile(dir)
 	if err != nil {
 		return l, err
 	}

@@ -28,7 +28,7 @@ func CheckDirectory(ctx context.Context, dir string, applets []string) Verdict {
 	v := Verdict{Report: new(document.Report)}
 	listed, err := listConfigs(dir, "")
 	addProblems(v.Report, listed.nearMisses())
-	for _, fault := range listed.ofParts {
+	for _, fault := range listed.ofSections {
 		if fault != nil {
 			addRefusal(v.Report, dir, fault)
 		}

@@ -15,29 +15,29 @@ import (
 
 // This file gives the labels and the OS of corebox.yaml what a group has: a plan, consent and an outcome of their own.
 
-// A part is the plan for one of them.
-type part struct {
+// A section is the plan for one of them.
+type section struct {
 	// content is a digest of what the file wants.
 	content string
 	// lines say what changes. Every role may read them.
 	lines []string
-	risks []partRisk
+	risks []sectionRisk
 	// run is nil if the cluster has the content already.
 	run func(context.Context) error
 
 	result GroupResult
 }
 
-// A partRisk needs consent.
-type partRisk struct {
+// A sectionRisk needs consent.
+type sectionRisk struct {
 	id      string // the same for the same risk, whenever it is planned
 	text    string
 	summary string // continues "this"
 }
 
-// planParts comes BEFORE the groups are read, so that those are planned for the labels that the nodes will have.
-func (a *DirectoryChange) planParts(ctx context.Context) error {
-	planners := map[string]func(context.Context) (*part, error){clusterfile.NodesPart: a.planLabels, clusterfile.OSPart: a.planOS}
+// planSections comes BEFORE the groups are read, so that those are planned for the labels that the nodes will have.
+func (a *DirectoryChange) planSections(ctx context.Context) error {
+	planners := map[string]func(context.Context) (*section, error){clusterfile.NodesSection: a.planLabels, clusterfile.OSSection: a.planOS}
 	for _, name := range slices.Sorted(maps.Keys(planners)) {
 		if a.dir.Faults.Has(name) {
 			continue
@@ -51,13 +51,13 @@ func (a *DirectoryChange) planParts(ctx context.Context) error {
 			a.dir.Faults = append(a.dir.Faults, a.dir.Refusal(name, err))
 		case p != nil:
 			p.result = GroupResult{Name: name, File: clusterfile.Name}
-			a.parts = append(a.parts, p)
-			if err := a.judgePart(ctx, p); err != nil {
+			a.sections = append(a.sections, p)
+			if err := a.judgeSection(ctx, p); err != nil {
 				return err
 			}
 		}
 	}
-	if !slices.ContainsFunc(a.parts, func(p *part) bool { return p.result.Name == clusterfile.NodesPart && p.result.Outcome == Planned }) {
+	if !slices.ContainsFunc(a.sections, func(p *section) bool { return p.result.Name == clusterfile.NodesSection && p.result.Outcome == Planned }) {
 		a.relabelled = nil
 	}
 	for _, n := range a.relabelled {
@@ -66,8 +66,8 @@ func (a *DirectoryChange) planParts(ctx context.Context) error {
 	return nil
 }
 
-// judgePart shows a part, and gives it the outcome that it has before the change runs.
-func (a *DirectoryChange) judgePart(ctx context.Context, p *part) error {
+// judgeSection shows a section, and gives it the outcome that it has before the change runs.
+func (a *DirectoryChange) judgeSection(ctx context.Context, p *section) error {
 	name, ledger := p.result.Name, a.request.Ledger
 	if ledger != nil && ledger.Treat(catalog.Wanted{Group: name, File: clusterfile.Name, Content: p.content}) == catalog.Leave {
 		p.result.Outcome = Left
@@ -83,7 +83,7 @@ func (a *DirectoryChange) judgePart(ctx context.Context, p *part) error {
 	}
 	how, err := a.directoryGoingBack(ctx)
 	if how != "" {
-		p.risks = append(p.risks, partRisk{id: "goes back", text: "this " + how, summary: how})
+		p.risks = append(p.risks, sectionRisk{id: "goes back", text: "this " + how, summary: how})
 	}
 	for _, risk := range p.risks {
 		a.sayf("risk: %s: %s", name, risk.text)
@@ -112,9 +112,9 @@ func (a *DirectoryChange) directoryGoingBack(ctx context.Context) (string, error
 	return "", nil
 }
 
-// runParts comes BEFORE any group changes. If the labels fail, no group changes that was planned for them.
-func (a *DirectoryChange) runParts(ctx context.Context) {
-	for _, p := range a.parts {
+// runSections comes BEFORE any group changes. If the labels fail, no group changes that was planned for them.
+func (a *DirectoryChange) runSections(ctx context.Context) {
+	for _, p := range a.sections {
 		if p.result.Outcome != Planned {
 			continue
 		}
@@ -125,7 +125,7 @@ func (a *DirectoryChange) runParts(ctx context.Context) {
 		if a.request.Ledger != nil {
 			a.request.Ledger.Report(p.result)
 		}
-		if p.result.Err == nil || p.result.Name != clusterfile.NodesPart || len(a.relabelled) == 0 {
+		if p.result.Err == nil || p.result.Name != clusterfile.NodesSection || len(a.relabelled) == 0 {
 			continue
 		}
 		for _, d := range a.drafts() {
