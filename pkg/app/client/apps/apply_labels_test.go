@@ -74,3 +74,14 @@ func TestLabelsAreNotStoredOverAChangeSinceTheirPlan(t *testing.T) {
 	require.ErrorContains(t, p.run(t.Context()), "meanwhile")
 	require.Equal(t, "rack=7", c.labelsOf("n1"))
 }
+
+func TestAGroupIsPlannedForTheLabelsOfItsDirectory(t *testing.T) {
+	c := newCluster(t)
+	files := directory{
+		clusterfile.Name: "nodes: {n1: {labels: {role: web}}}\ngroups: [{path: site.bu, selector: role=web}]",
+		"site.bu":        butane("", "/etc/site", "1"),
+	}
+	first := c.apply(files, ApplyRequest{})
+	require.NoError(t, first.err, first.output)
+	require.Equal(t, "corebox.yaml/nodes 0 stored, site 1 rolled out", first.outcomes())
+}
