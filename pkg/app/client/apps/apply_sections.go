@@ -8,7 +8,6 @@ import (
 
 	"github.com/corebox-os/corebox/pkg/app/client/catalog"
 	"github.com/corebox-os/corebox/pkg/app/client/plan"
-	"github.com/corebox-os/corebox/pkg/app/store/records"
 	"github.com/corebox-os/corebox/pkg/model/clusterfile"
 	"github.com/corebox-os/corebox/pkg/model/errcode"
 )
@@ -60,9 +59,7 @@ func (a *DirectoryChange) planSections(ctx context.Context) error {
 	if !slices.ContainsFunc(a.sections, func(p *section) bool { return p.result.Name == clusterfile.NodesSection && p.result.Outcome == Planned }) {
 		a.relabelled = nil
 	}
-	for _, n := range a.relabelled {
-		a.client.groups().Nodes[n.Name] = records.WithFacts(n)
-	}
+	a.client.groups().Foresee(a.relabelled)
 	return nil
 }
 
@@ -114,6 +111,7 @@ func (a *DirectoryChange) directoryGoingBack(ctx context.Context) (string, error
 
 // runSections comes BEFORE any group changes. If the labels fail, no group changes that was planned for them.
 func (a *DirectoryChange) runSections(ctx context.Context) {
+	a.client.groups().Foresee(nil)
 	for _, p := range a.sections {
 		if p.result.Outcome != Planned {
 			continue

@@ -13,6 +13,7 @@ import (
 	clientv3 "go.etcd.io/etcd/client/v3"
 
 	"github.com/corebox-os/corebox/pkg/app/store/records"
+	"github.com/corebox-os/corebox/pkg/cluster/registry"
 	"github.com/corebox-os/corebox/pkg/cluster/secret"
 	"github.com/corebox-os/corebox/pkg/control/keys"
 	"github.com/corebox-os/corebox/pkg/control/rollout"
@@ -50,6 +51,7 @@ type Catalog struct {
 	projects map[string]*definitions // by group
 	pairs    pairs
 	secrets  []string // their names, if a directory has read them for all its groups
+	foreseen []registry.Node
 }
 
 // Open reads the groups. Configs are checked against an image with these applets.

@@ -37,6 +37,14 @@ func (c *Catalog) FilesLeftOn(ctx context.Context, relabelled registry.Node) (wa
 	return warnings
 }
 
+// Foresee has the catalog show some nodes with labels that are not stored yet, also after a Refresh. nil ends that.
+func (c *Catalog) Foresee(relabelled []registry.Node) {
+	c.foreseen = relabelled
+	for _, n := range relabelled {
+		c.Nodes[n.Name] = records.WithFacts(n)
+	}
+}
+
 // Relabellings returns what other labels of some nodes would do to each group that they concern.
 func (c *Catalog) Relabellings(ctx context.Context, relabelled []registry.Node) (all []plan.Relabelling, err error) {
 	cache := *c.Cache

@@ -2,6 +2,8 @@ package catalog
 
 import (
 	"fmt"
+	"maps"
+	"slices"
 	"testing"
 
 	"github.com/stretchr/testify/require"
@@ -39,4 +41,15 @@ func TestLabelsThatTakeAServiceFromItsFilesWarn(t *testing.T) {
 		require.Len(t, warnings, 1)
 		require.Contains(t, warnings[0], "shop/web leaves n1, and anything that it has written to app.ini stays there")
 	}
+}
+
+func TestForeseenLabelsOutlastARefresh(t *testing.T) {
+	c := newFleet(t, 1).open()
+	name := slices.Collect(maps.Keys(c.Nodes))[0]
+	c.Foresee([]registry.Node{{Name: name, Labels: registry.Labels{"rack": "7"}}})
+	require.NoError(t, c.Refresh(t.Context()))
+	require.Equal(t, "7", c.Nodes[name].Labels["rack"])
+	c.Foresee(nil)
+	require.NoError(t, c.Refresh(t.Context()))
+	require.Empty(t, c.Nodes[name].Labels["rack"])
 }

@@ -207,6 +207,7 @@ func (c *Catalog) useSnapshot(ctx context.Context, snapshot clientv3.KV) error {
 		}
 	}
 	c.Cache, c.snapshot = m, snapshot
+	c.Foresee(c.foreseen)
 	delete(c.store.values, layout.BackupsAccess)
 	return nil
 }
