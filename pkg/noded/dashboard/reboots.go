@@ -3,17 +3,19 @@ package dashboard
 import (
 	"context"
 	"fmt"
+	"slices"
 
 	clientv3 "go.etcd.io/etcd/client/v3"
 
 	"github.com/corebox-os/corebox/pkg/app/client/overview"
+	"github.com/corebox-os/corebox/pkg/base/drainer"
 	"github.com/corebox-os/corebox/pkg/base/lists"
 	"github.com/corebox-os/corebox/pkg/cluster/events"
 	"github.com/corebox-os/corebox/pkg/cluster/keyspace"
 	"github.com/corebox-os/corebox/pkg/cluster/registry"
 )
 
-// readRebooting names the nodes that are down for a planned reboot. A node's announcement can outlast
+// readRebooting names the nodes that are stopping, or down for a planned reboot. A node's announcement can outlast
 // the reboot, and must not excuse a crash of the next boot.
 func readRebooting(ctx context.Context, store clientv3.KV, nodes []overview.Node) ([]string, error) {
 	announcements, _, err := registry.Reboots.Fetch(ctx, store, keyspace.Stale())
@@ -21,6 +23,11 @@ func readRebooting(ctx context.Context, store clientv3.KV, nodes []overview.Node
 		return nil, fmt.Errorf("cannot read the planned reboots: %w", err)
 	}
 	names := []string{}
+	for _, n := range nodes {
+		if slices.Contains(n.DrainedBy, string(drainer.Shutdown)) { // its services stop before it does
+			names = append(names, n.Name)
+		}
+	}
 	for _, a := range announcements {
 		node := lists.First(nodes, func(n overview.Node) bool { return n.Name == a.Name })
 		if node.Health != overview.Down {

@@ -66,6 +66,8 @@ func TestAnAnnouncementExcusesOneReboot(t *testing.T) {
 	f.record(boot)
 	f.put(layout.Reboots+"n1", "boot")
 	require.Empty(t, f.live("")().Rebooting, "it is still up")
+	f.put(layout.Live+"n1", `{"drain": {"by": ["shutdown"]}}`)
+	require.Equal(t, []string{"n1"}, f.live("")().Rebooting, "its services are stopping")
 	f.delete(layout.Live + "n1")
 	f.delete(layout.Live + "n2")
 	require.Equal(t, []string{"n1"}, f.live("")().Rebooting)

@@ -32,7 +32,8 @@ function drawApplications() {
   const predatesDoubt = doubt && status.requested < doubt.since;
   const isCurrent = !statusError && !predatesDoubt && Date.now() - status.received < longestPoll;
   const rebooting = [...status.rebooting, ...snapshot.rebooting]; // the status may be from before a node's return
-  const judged = (one) => (isCurrent ? health.rebootingApplication(one, rebooting) : health.unknownApplication(one, status.received));
+  const known = doubt && lastRead ? Math.min(status.received, lastRead) : status.received; // a later reply may be from a stale replica
+  const judged = (one) => (isCurrent ? health.rebootingApplication(one, rebooting) : health.unknownApplication(one, known));
   show("applications", error, applications({ ...status, applications: status.applications.map(judged) }));
 }
 

@@ -195,9 +195,9 @@ const outcome = (text) => badge(text, outcomeTones.get(text) ?? "bad");
 
 const commit = ({ id, subject, author }) => [code(id.slice(0, 7)), " ", subject, " ", author && muted(author)];
 
-function reason({ file, line, reason }) {
+function reason({ file, line, reason, outcome }) {
   const position = line ? `${file}:${line}` : file;
-  return reason && [position, reason].filter(Boolean).join(": ");
+  return reason || outcome === "invalid" ? [position, reason].filter(Boolean).join(": ") : undefined;
 }
 
 export function followed({ followed }) {
@@ -229,7 +229,7 @@ export function events({ events: { events } }, filter) {
 
 export function services({ services, store }) {
   const names = [...Map.groupBy(services, (instance) => instance.service)];
-  if (names.length === 0) return [empty("No service yet. A container that publishes a port registers itself.")];
+  if (names.length === 0) return [empty("No service responds. A container that publishes a port is listed once it does.")];
   const endpoint = ({ node, addresses: [address], port, protocol }) =>
     html("span", { class: "chip", title: `${address.includes(":") ? `[${address}]` : address}:${port}` }, `${node}:${port}${protocol === "udp" ? "/udp" : ""}`);
   const rows = names.slice(0, maxRows).map(([name, list]) => [[html("strong", {}, name), muted(".service.corebox")], list.map(endpoint)]);
