@@ -3,6 +3,7 @@ package secret
 import (
 	"crypto/x509"
 	"fmt"
+	"maps"
 	"time"
 
 	"github.com/corebox-os/corebox/pkg/cluster/caller"
@@ -12,10 +13,15 @@ import (
 )
 
 // Earns reports whether a node gets the secrets that have a selector. The labels that an operator
-// granted must match by themselves, so those that the node chose can only cost it a secret.
+// granted must match by themselves, so those that the node chose can only cost it a secret. Its admission grants its name.
 func Earns(n registry.Node, selector labels.Selector) bool {
 	facts := n.Facts()
-	return selector.Matches(n.Granted.WithoutFalseFacts(facts)) && selector.Matches(facts)
+	granted := labels.Labels{}
+	maps.Copy(granted, n.Granted.WithoutFalseFacts(facts))
+	if n.Admitted {
+		granted[labels.Name] = n.Name
+	}
+	return selector.Matches(granted) && selector.Matches(facts)
 }
 
 // authenticate returns nil if chain is the certificate of the member n, whose record is the zero

@@ -67,6 +67,13 @@ func TestEarns(t *testing.T) {
 	}
 }
 
+func TestOnlyAnAdmittedNodeEarnsByItsName(t *testing.T) {
+	byName := selector(t, "corebox.io/name=nas")
+	require.True(t, Earns(registry.Node{Name: "nas", Admitted: true}, byName))
+	require.False(t, Earns(registry.Node{Name: "nas"}, byName))
+	require.False(t, Earns(registry.Node{Name: "web", Admitted: true}, byName))
+}
+
 func TestOwnLabelsEarnNothing(t *testing.T) {
 	random := rand.New(rand.NewPCG(1, 2))
 	some := func(choices ...string) string { return choices[random.IntN(len(choices))] }

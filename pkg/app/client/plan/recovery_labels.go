@@ -14,7 +14,7 @@ import (
 // This file fits the selectors and constraints of several nodes on one. The node gets labels where that is enough. Any other
 // selector gives way to the node's name, and package catalog keeps it so while the owner's files have that selector.
 
-// RestoredLabel is granted with the value "true" if a secret needs it. The selector of a secret cannot name a node.
+// RestoredLabel is granted with the value "true" if a secret needs it. A name earns a secret only with an admission.
 const RestoredLabel = "restored"
 
 func (n LostNode) facts() registry.Labels { return project.Facts(n.Labels, n.Name, "", n.IsReplica) }
