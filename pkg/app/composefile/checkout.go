@@ -15,6 +15,7 @@ import (
 	"github.com/compose-spec/compose-go/v2/dotenv"
 	"github.com/compose-spec/compose-go/v2/types"
 
+	"github.com/corebox-os/corebox/pkg/model/clusterfile"
 	"github.com/corebox-os/corebox/pkg/model/project"
 	"github.com/corebox-os/corebox/pkg/model/sops"
 	"github.com/corebox-os/corebox/pkg/node/config/document"
@@ -107,6 +108,12 @@ func (r *reader) decrypt(name string, text []byte) (plain []byte, hidden []strin
 		return sops.Decrypt(name, text, checkout.SOPSKeys)
 	}
 	return text, nil, err
+}
+
+// mayHaveOtherGroups reports whether a directory is above the project's, or is the top of a directory of configs.
+func (r *reader) mayHaveOtherGroups(dir string) bool {
+	_, err := os.Stat(filepath.Join(dir, clusterfile.Name))
+	return err == nil || filepath.Base(r.inProject(dir)) == ".."
 }
 
 // secretFor names the secret that continues a file of variables.

@@ -193,6 +193,8 @@ func (d *draft) takeRelative(m *types.ServiceVolumeConfig, written string) error
 	}
 	isEmptyFile := info.Mode().IsRegular() && info.Size() == 0 // such as Traefik's acme.json
 	isData := !m.ReadOnly && (info.IsDir() || isEmptyFile || project.IsDatabaseFile(name))
+	d.isShared = info.IsDir() && d.mayHaveOtherGroups(source)
+	defer func() { d.isShared = false }()
 	if err := d.pack(source, name, info, isData); err != nil && isData && !errors.Is(err, standin.ErrPointer) {
 		const format = "cannot send %s to the nodes: %w; if it is a copy of data that another host has, take it out of the project, and move that data in with --adopt ssh://HOST"
 		return fmt.Errorf(format, written, err)

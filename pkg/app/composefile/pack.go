@@ -115,13 +115,16 @@ func (d *draft) packFile(source, name string, mode fs.FileMode) error {
 	if strings.HasPrefix(name, "secrets/") {
 		check = standin.CheckSecret
 	}
-	data, hidden, err := d.decrypt(source, data)
+	var hidden []string
+	if !d.isShared {
+		data, hidden, err = d.decrypt(source, data)
+	}
 	if err := cmp.Or(err, check(data)); err != nil {
 		return fmt.Errorf("%s: %w", source, err)
 	}
 	d.Hidden = append(d.Hidden, hidden...)
 	if sops.IsEncrypted(data) {
-		d.warnf("service %s: it gets the ciphertext of %s; unless it decrypts that by itself, it needs --sops-key", d.Name, source)
+		d.warnf("service %s: it gets the ciphertext of %s; unless it decrypts that by itself, make it a config, and use --sops-key", d.Name, source)
 	}
 	if d.isEnvFile(source) {
 		d.hideValuesOf(data)

@@ -20,11 +20,12 @@ import (
 type draft struct {
 	*reader
 	project.Service
-	config  types.ServiceConfig
-	alone   *types.Project // has only the service, and what it uses
-	size    int            // of Files
-	shipped map[string]bool
-	warned  map[string]bool // the formats that warnOnce has used
+	config   types.ServiceConfig
+	alone    *types.Project // has only the service, and what it uses
+	size     int            // of Files
+	shipped  map[string]bool
+	warned   map[string]bool // the formats that warnOnce has used
+	isShared bool            // the directory that is being packed may have the secrets of other groups
 }
 
 func (r *reader) service(name string) (project.Service, project.Placement, error) {

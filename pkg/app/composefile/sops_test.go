@@ -94,3 +94,17 @@ func TestACiphertextNamesNoProject(t *testing.T) {
 		require.Equal(t, isNamed, loadOffline(t, request).Identity.IsNamed)
 	}
 }
+
+func TestAMountOfTheWholeRepositoryKeepsTheCiphertextsOfOtherGroups(t *testing.T) {
+	files := projectWithCiphertext(t, "volumes: ['.:/srv:ro'], configs: [c]}}\nconfigs: {c: {file: app.json}}", "app.json")
+	files["corebox.yaml"], files["db/app.env"] = "groups: [{path: ., name: web}, {path: db}]", ofSOPS(t, "app.env")
+	loaded, err := readCheckout(t, project.Checkout{SOPSKeys: []byte(ofSOPS(t, "keys"))}, files)
+	require.NoError(t, err)
+	var withPlaintext []string
+	for _, f := range loaded.Services[0].Files {
+		if strings.Contains(string(f.Data), sealedPassword) {
+			withPlaintext = append(withPlaintext, f.Path)
+		}
+	}
+	require.Equal(t, []string{"configs/c"}, withPlaintext)
+}
