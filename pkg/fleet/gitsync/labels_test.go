@@ -112,3 +112,19 @@ func TestOnlyACommitReplacesALabelByHand(t *testing.T) {
 		s.requireLabels("n1", "role=db,zone=mine", "zone=mine")
 	})
 }
+
+func TestANewSelectorWaitsForItsLabels(t *testing.T) {
+	first := declaring("n1: {labels: {role: web}}")
+	first["web.bu"] = "# x-corebox: {selector: role=web}\n" + config("web", "1")
+	onSite(t, first, func(t *testing.T, s *site) {
+		next := declaring("n1: {labels: {role: [db]}}")
+		next["base.bu"], next["rest.bu"] = config("base", "1"), "# x-corebox: {selector: role!=db}\n"+config("rest", "1")
+		s.push(next)
+		s.requireTable("base c2 applied", "corebox.yaml/nodes c2 invalid", "rest c2 delayed", "web c1 applied")
+		s.push(declaring("n1: {labels: {role: db}}"))
+		require.Equal(t, "it waits for corebox.yaml/nodes", s.state().Results["rest"].Reason)
+		s.approve(s.snapshot().Dossiers[clusterfile.NodesSection].ApprovalCode(clusterfile.NodesSection))
+		s.requireTable("base c2 applied", "corebox.yaml/nodes c3 applied", "rest c2 applied", "web c1 applied")
+		require.False(t, s.has("rest"))
+	})
+}

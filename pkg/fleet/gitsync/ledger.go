@@ -215,7 +215,7 @@ func (e *entry) outcomeOf(g apps.GroupResult) (_ gitsource.Outcome, reason strin
 	case apps.Paused:
 		return gitsource.Paused, fmt.Sprintf("until 'nodectl group resume %s'", g.Name)
 	case apps.Skipped:
-		return gitsource.Delayed, "it waits for group " + g.HeldBy
+		return gitsource.Delayed, "it waits for " + clusterfile.Describe(g.HeldBy)
 	case apps.Overruled:
 		return gitsource.Failed, cmp.Or(e.person, "somebody") + " has changed the group meanwhile"
 	case apps.Failed:

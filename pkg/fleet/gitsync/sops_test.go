@@ -86,3 +86,16 @@ func TestUnusedFilesLeaveWithoutConsentUnlessAnotherGroupReadsThem(t *testing.T)
 		require.NotContains(t, string(s.texts["web"]), "NOTES.md")
 	})
 }
+
+func TestAUnitThatHasThePlaintextNeverGetsTheCiphertext(t *testing.T) {
+	onSite(t, map[string]string{"a.bu": config("a", "1")}, func(t *testing.T, s *site) {
+		s.setKey(ofSOPS(t, "keys"))
+		s.follow(func(settings *gitsource.Settings) { settings.SOPSKey = "key" })
+		s.push(map[string]string{"web/web.container": container + "Volume=./key.bin:/key\n", "web/key.bin": ofSOPS(t, "key.bin")})
+		s.requireTable("a c1 applied", "web c2 applied")
+		s.follow(func(settings *gitsource.Settings) { settings.SOPSKey = "" })
+		s.push(nil)
+		require.Contains(t, s.snapshot().Dossiers["web"].Error, "key.bin: it is encrypted")
+		require.Contains(t, string(s.texts["web"]), sops.SecretPrefix)
+	})
+}

@@ -21,6 +21,14 @@ const (
 // IsSection tells the name of a section from that of a group.
 func IsSection(name string) bool { return strings.HasPrefix(name, Name+"/") }
 
+// Describe returns "group NAME", or the name of a section as it is.
+func Describe(name string) string {
+	if IsSection(name) {
+		return name
+	}
+	return "group " + name
+}
+
 // A File is the zero value for a directory that has none.
 type File struct {
 	Nodes  map[string]labels.Labels

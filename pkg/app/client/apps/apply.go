@@ -295,12 +295,10 @@ func (a *DirectoryChange) resultOf(group string) *GroupResult {
 // groupError names the group once. The errors of a rollout begin with it already.
 func groupError(group string, err error) error {
 	switch text := err.Error(); {
-	case clusterfile.IsSection(group):
-		return fmt.Errorf("%s: %w", group, err)
 	case strings.HasPrefix(text, "group "+group+": "):
 		return err
 	case strings.HasPrefix(text, group+": "):
 		return fmt.Errorf("group %w", err)
 	}
-	return fmt.Errorf("group %s: %w", group, err)
+	return fmt.Errorf("%s: %w", clusterfile.Describe(group), err)
 }

@@ -7,6 +7,7 @@ import (
 	"slices"
 
 	"github.com/corebox-os/corebox/pkg/app/client/plan"
+	"github.com/corebox-os/corebox/pkg/model/clusterfile"
 )
 
 // This file finds what the groups of a directory need consent for, and obtains that.
@@ -100,9 +101,9 @@ func (a *DirectoryChange) checkConsent(group string, risks []MissingConsent) err
 	case hasConsent:
 		return nil
 	case len(risks) == 0:
-		return fmt.Errorf("group %s was left as it is, because an earlier plan has had a risk", group)
+		return fmt.Errorf("%s was left as it is, because an earlier plan has had a risk", clusterfile.Describe(group))
 	}
-	return fmt.Errorf("group %s was left as it is, because this %s; if that is what you want, add --yes", group, risks[0].summary)
+	return fmt.Errorf("%s was left as it is, because this %s; if that is what you want, add --yes", clusterfile.Describe(group), risks[0].summary)
 }
 
 // checkCommits needs consent for each group that the directory would take back to an older commit.

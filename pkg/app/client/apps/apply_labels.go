@@ -8,12 +8,14 @@ import (
 	"reflect"
 	"slices"
 
+	"github.com/corebox-os/corebox/pkg/app/client/catalog"
 	"github.com/corebox-os/corebox/pkg/app/client/plan"
 	"github.com/corebox-os/corebox/pkg/app/client/run"
 	"github.com/corebox-os/corebox/pkg/base/lists"
 	"github.com/corebox-os/corebox/pkg/cluster/keyspace"
 	"github.com/corebox-os/corebox/pkg/cluster/registry"
 	"github.com/corebox-os/corebox/pkg/control/rollout"
+	"github.com/corebox-os/corebox/pkg/model/clusterfile"
 )
 
 // This file plans the labels of corebox.yaml. See docs/adr/0266-declared-labels.md.
@@ -122,4 +124,22 @@ func (a *DirectoryChange) addEffectsOfLabels(ctx context.Context, p *section) {
 	for _, n := range a.relabelled {
 		c.warnEach(c.groups().FilesLeftOn(ctx, n))
 	}
+}
+
+// awaitsLabels reports whether a draft selects by a new term while the file's labels are held up. It would go to the wrong nodes.
+func (a *DirectoryChange) awaitsLabels(d catalog.Draft) bool {
+	lacksConsent := func(p *section) bool {
+		return p.result.Name == clusterfile.NodesSection && p.result.Outcome == Unconsented
+	}
+	areHeldUp := a.dir.Faults.Has(clusterfile.NodesSection) || slices.ContainsFunc(a.sections, lacksConsent)
+	hasNewTerm := !termsOf(d.Revision).Covers(termsOf(a.client.groups().InEffect(d.Group)))
+	return areHeldUp && hasNewTerm && d.OnlyNode() == ""
+}
+
+func termsOf(r rollout.Revision) rollout.Selector {
+	terms := r.Selector
+	for _, service := range r.Services {
+		terms = slices.Concat(terms, service.Constraints)
+	}
+	return terms
 }

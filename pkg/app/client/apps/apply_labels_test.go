@@ -85,3 +85,18 @@ func TestAGroupIsPlannedForTheLabelsOfItsDirectory(t *testing.T) {
 	require.NoError(t, first.err, first.output)
 	require.Equal(t, "corebox.yaml/nodes 0 stored, site 1 rolled out", first.outcomes())
 }
+
+func TestADeployerChangesNoVersion(t *testing.T) {
+	c := newCluster(t)
+	require.NoError(t, c.apply(directory{clusterfile.Name: "os: {version: 1}"}, ApplyRequest{Origin: "a", Yes: true}).err)
+	groups, err := catalog.OpenAt(t.Context(), c.store, c.store, accessAs(t, layout.Deployer, "web"))
+	require.NoError(t, err)
+	a := &DirectoryChange{client: c.nodectl(), request: ApplyRequest{Origin: "pipeline"}}
+	a.client.reader().Catalog, a.dir.Cluster.OS = groups, &clusterfile.OS{Version: "1"}
+	unchanged, err := a.planOS(t.Context())
+	require.NoError(t, err)
+	require.Nil(t, unchanged.run)
+	a.dir.Cluster.OS.Version = "2"
+	_, err = a.planOS(t.Context())
+	require.ErrorContains(t, err, "a deployer cannot")
+}

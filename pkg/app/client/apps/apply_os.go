@@ -2,6 +2,7 @@ package apps
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"strings"
 	"time"
@@ -27,8 +28,13 @@ func (a *DirectoryChange) planOS(ctx context.Context) (*section, error) {
 		return nil, nil
 	}
 	p := &section{content: rollout.Digest([]byte("os " + d.String()))}
-	if d.String() == earlier.String() && d.Origin == earlier.Origin && d.IsFollowed == earlier.IsFollowed {
+	isDeployer := a.client.groups().IsDeployer() // who takes nothing over
+	hasSameOwner := d.Origin == earlier.Origin && d.IsFollowed == earlier.IsFollowed
+	if d.String() == earlier.String() && (hasSameOwner || isDeployer) {
 		return p, nil
+	}
+	if isDeployer && !a.request.DryRun {
+		return nil, errors.New("a deployer cannot change it, so an operator has to apply the directory first")
 	}
 	nodes, _, err := registry.List(ctx, a.client.Store)
 	if err != nil {

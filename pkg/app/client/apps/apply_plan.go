@@ -11,6 +11,7 @@ import (
 	"github.com/corebox-os/corebox/pkg/app/client/plan"
 	"github.com/corebox-os/corebox/pkg/base/lists"
 	"github.com/corebox-os/corebox/pkg/control/rollout"
+	"github.com/corebox-os/corebox/pkg/model/clusterfile"
 	"github.com/corebox-os/corebox/pkg/model/project"
 )
 
@@ -143,6 +144,11 @@ func (a *DirectoryChange) planSteps(ctx context.Context) error {
 		if claim := a.client.groups().Claims[d.Group]; claim.ID != "" && a.request.Ledger != nil { // a plan would wait for hours
 			result := a.resultOf(d.Group)
 			result.Outcome, result.Err = Failed, errors.New(a.client.groups().DescribeClaim(d.Group))
+			continue
+		}
+		if a.awaitsLabels(d) {
+			result := a.resultOf(d.Group)
+			result.Outcome, result.HeldBy = Skipped, clusterfile.NodesSection
 			continue
 		}
 		followsOthers := len(d.Together) > 0 || slices.ContainsFunc(earlier, func(other catalog.Draft) bool { return mayMeet(d, other) })

@@ -46,6 +46,17 @@ func readClusterFile(dir string) (f clusterfile.File, faults map[string]error, e
 	return f, map[string]error{clusterfile.NodesSection: refusalOf(&nodes), clusterfile.OSSection: refusalOf(&system)}, refusalOf(&whole)
 }
 
+// isMisnamedClusterFile finds a slip that would otherwise count as the removal of the labels and of the version.
+func isMisnamedClusterFile(file string) bool {
+	name := filepath.Base(file)
+	if name == clusterfile.Name || strings.Replace(strings.ToLower(name), ".yml", ".yaml", 1) != clusterfile.Name {
+		return false
+	}
+	text, _ := os.ReadFile(file) // reading it as a config reports the error
+	top := document.Parse(file, document.Normalize(text), new(document.Report))
+	return top.Get("nodes") != nil || top.Get("os") != nil || top.Get("groups") != nil && len(top.Children) == 1
+}
+
 // refusalOf returns nil for a report without errors.
 func refusalOf(r *document.Report) error {
 	if !r.Failed() {

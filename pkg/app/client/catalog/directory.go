@@ -296,9 +296,9 @@ func (c *Catalog) findExtra(ctx context.Context, all *Directory, ignored map[str
 		case ignored[name] != "": // pruning would take a slip for a deletion
 			all.Files[name] = r.fileOf(ignored[name])
 			all.refuse(name, fmt.Errorf("%s has the name of a group, but is no config; rename or remove it", ignored[name]))
-		case r.Prune && all.Faults.Has(clusterfile.GroupsSection):
+		case r.Prune && all.mayLackEntry(applied.File):
 			all.Files[name] = clusterfile.Name
-			all.refuse(name, fmt.Errorf("it is not deleted while an entry of %s matches no config", clusterfile.Name))
+			all.refuse(name, fmt.Errorf("it is not deleted while 'groups' in %s is missing, or has an entry without a config; correct that, or run 'nodectl group delete %s'", clusterfile.Name, name))
 		case r.Prune:
 			deletions = append(deletions, c.deletionIn(all, name)...)
 		default:
@@ -306,6 +306,14 @@ func (c *Catalog) findExtra(ctx context.Context, all *Directory, ignored map[str
 		}
 	}
 	return deletions
+}
+
+// mayLackEntry reports whether an entry matches nothing or, without any entry, a group's file is still there or no config is.
+func (all *Directory) mayLackEntry(file string) bool {
+	_, config, _ := configAt(filepath.Join(all.request.Dir, file)) // a file that is gone is an error
+	isStillThere := file != "" && config != ""
+	lacksAll := len(all.Cluster.Groups) == 0 && (isStillThere || len(all.listed.configs) == 0)
+	return lacksAll || all.Faults.Has(clusterfile.GroupsSection)
 }
 
 // deletionIn returns no draft if a person has changed the group since its deletion was wanted.

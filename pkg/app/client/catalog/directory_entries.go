@@ -75,7 +75,8 @@ func (l *listing) addMatch(g clusterfile.Group, match string) bool {
 	name, config, err := configAt(match)
 	meant := nameInEntry(g, cmp.Or(name, filepath.Base(match)), match)
 	if config == "" && err == nil {
-		l.ignored[meant] = match
+		stem, _, _ := strings.Cut(filepath.Base(match), ".") // as of web.bu.txt
+		l.ignored[meant], l.ignored[nameInEntry(g, stem, match)] = match, match
 		l.misses = append(l.misses, match)
 		return false
 	}

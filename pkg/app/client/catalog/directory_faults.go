@@ -19,13 +19,11 @@ type ConfigError struct {
 }
 
 func (e *ConfigError) Error() string {
-	switch {
-	case e.Group == "", e.Line > 0 && clusterfile.IsSection(e.Group): // which begins with the file
+	beginsWithFile := e.Line > 0 && clusterfile.IsSection(e.Group)
+	if e.Group == "" || beginsWithFile {
 		return e.Err.Error()
-	case clusterfile.IsSection(e.Group):
-		return fmt.Sprintf("%s: %v", e.Group, e.Err)
 	}
-	return fmt.Sprintf("group %s: %v", e.Group, e.Err)
+	return fmt.Sprintf("%s: %v", clusterfile.Describe(e.Group), e.Err)
 }
 
 func (e *ConfigError) Unwrap() error { return e.Err }

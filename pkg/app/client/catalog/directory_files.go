@@ -46,6 +46,9 @@ func listConfigs(dir, checkout string) (listing, error) {
 		return l, fmt.Errorf("%s does not name a group; add a %s with 'groups: [{path: ., name: NAME}]'", file, clusterfile.Name)
 	}
 	for _, entry := range entries {
+		if path := filepath.Join(dir, entry.Name()); isMisnamedClusterFile(path) {
+			return l, fmt.Errorf("%s describes the cluster; rename it to %s", path, clusterfile.Name)
+		}
 		if !strings.HasPrefix(entry.Name(), ".") && entry.Name() != clusterfile.Name {
 			l.add(filepath.Join(dir, entry.Name()))
 		}

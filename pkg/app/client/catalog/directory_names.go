@@ -20,9 +20,12 @@ import (
 // A name in corebox.yaml replaces both.
 func (c *Catalog) nameProjects(ctx context.Context, r DirectoryRequest, l listing) {
 	had := map[string]string{} // the groups, by their files
-	for name := range c.Groups {
+	for _, name := range slices.Sorted(maps.Keys(c.Groups)) {
 		applied, isOwned, _ := c.Applied(ctx, name) // readApplied has read it
-		if isOwned && (r.hasHad(name, applied) || applied.Origin == r.Origin) && c.InEffect(name).Digest != "" {
+		isOurs := isOwned && (r.hasHad(name, applied) || applied.Origin == r.Origin) && c.InEffect(name).Digest != ""
+		// Several groups may have one file. The one that is listed under its default name counts.
+		mayCount := l.entries[name].Name == "" && l.configs[had[applied.File]] == ""
+		if isOurs && mayCount {
 			had[applied.File] = name
 		}
 	}

@@ -8,6 +8,7 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
+	"maps"
 	"os"
 	"path/filepath"
 	"regexp"
@@ -21,6 +22,7 @@ import (
 	"github.com/corebox-os/corebox/pkg/control/rollout"
 	"github.com/corebox-os/corebox/pkg/model/labels"
 	"github.com/corebox-os/corebox/pkg/model/project"
+	"github.com/corebox-os/corebox/pkg/model/standin"
 	"github.com/corebox-os/corebox/pkg/node/config/document"
 	"github.com/corebox-os/corebox/pkg/node/helpercall"
 	"github.com/corebox-os/corebox/pkg/node/provision"
@@ -95,13 +97,17 @@ func (c *Catalog) readFiles(ctx context.Context, name string, s source) (Draft, 
 	if err != nil {
 		return Draft{}, options, err
 	}
+	wasDecrypted := slices.ContainsFunc(c.secrets, func(secret string) bool { return strings.HasPrefix(secret, prefixOfSecrets(name)) })
 	files := masked{found: map[string]string{}}
-	if inner, hasFiles := d.Files.(fs.ReadLinkFS); hasFiles && (s.isBlind || c.SOPSKeys != nil) {
+	if inner, hasFiles := d.Files.(fs.ReadLinkFS); hasFiles && (s.isBlind || c.SOPSKeys != nil || wasDecrypted) {
 		files.ReadLinkFS = inner
 		d.Files = files
 	}
 	text, warnings, err := bundle(name, d, c.applets, s.Log)
 	read := Draft{Group: name, Text: text}
+	if err == nil && len(files.found) > 0 && c.SOPSKeys == nil && !s.isBlind { // its units would get the ciphertext from now on
+		err = fmt.Errorf("%s: %w", slices.Min(slices.Collect(maps.Values(files.found))), standin.ErrEncrypted)
+	}
 	if err == nil && len(files.found) > 0 {
 		err = c.linkToSecrets(&read, files, slices.Concat(*cmp.Or(s.selector, new(labels.Selector)), *cmp.Or(options.Selector, new(labels.Selector))))
 	}

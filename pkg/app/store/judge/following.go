@@ -9,6 +9,7 @@ import (
 
 	"github.com/corebox-os/corebox/pkg/base/series"
 	"github.com/corebox-os/corebox/pkg/control/rollout"
+	"github.com/corebox-os/corebox/pkg/model/clusterfile"
 	"github.com/corebox-os/corebox/pkg/model/finding"
 	"github.com/corebox-os/corebox/pkg/model/gitsource"
 	"github.com/corebox-os/corebox/pkg/model/project"
@@ -38,7 +39,7 @@ func Following(r gitsource.Record, groups []rollout.Status) (all []finding.Findi
 			continue
 		}
 		cause := strings.TrimSuffix(fmt.Sprintf("commit %s %s: %s", result.Commit.Short(), predicateOf(result.Outcome), result.Cause()), ": ")
-		all = append(all, finding.Finding{Kind: finding.Git, Name: "group " + group, Cause: cause, Remedy: see})
+		all = append(all, finding.Finding{Kind: finding.Git, Name: clusterfile.Describe(group), Cause: cause, Remedy: see})
 	}
 	return append(all, Drifted(r.State, groups)...)
 }
