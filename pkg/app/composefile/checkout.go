@@ -10,6 +10,7 @@ import (
 	"path/filepath"
 	"regexp"
 	"slices"
+	"strings"
 	"unicode/utf8"
 
 	"github.com/compose-spec/compose-go/v2/dotenv"
@@ -105,7 +106,11 @@ func (r *reader) decrypt(name string, text []byte) (plain []byte, hidden []strin
 		r.noteUnknown("%s", r.inProject(name)+sops.NeedsKey)
 		text, err = sops.Mask(name, text, r.standIn)
 	case len(checkout.SOPSKeys) > 0:
-		return sops.Decrypt(name, text, checkout.SOPSKeys)
+		plain, hidden, err = sops.Decrypt(name, text, checkout.SOPSKeys)
+		for _, word := range wordPattern().FindAllString(strings.Join(hidden, " "), -1) {
+			r.decrypted.Store(word, true)
+		}
+		return plain, hidden, err
 	}
 	return text, nil, err
 }

@@ -52,6 +52,8 @@ type reader struct {
 	unknown  []string     // see project.Loaded
 	inserted atomic.Int64 // the bytes that variables have inserted
 
+	decrypted sync.Map // the words in the values of SOPS, of which a parser may quote one
+
 	mu     sync.Mutex
 	values map[string]bool // of the variables that the files use
 	passed map[string]bool // NAME=VALUE for each variable whose bare name is in a file

@@ -2,7 +2,9 @@ package composefile
 
 import (
 	"regexp"
+	"slices"
 	"strings"
+	"sync"
 
 	"github.com/compose-spec/compose-go/v2/types"
 
@@ -28,8 +30,15 @@ func (r *reader) redact(message string) string {
 			names = append(names, namesIn(s)...)
 		}
 	}
-	return project.Redact(message, project.WithoutNames(hidden, names))
+	return wordPattern().ReplaceAllStringFunc(project.Redact(message, project.WithoutNames(hidden, names)), func(word string) string {
+		if _, isDecrypted := r.decrypted.Load(word); isDecrypted && !slices.Contains(names, word) {
+			return project.Redacted
+		}
+		return word
+	})
 }
+
+var wordPattern = sync.OnceValue(func() *regexp.Regexp { return regexp.MustCompile(`[\pL\d]{3,}`) })
 
 // namesIn returns the names and paths of a service, also if they are mistyped.
 func namesIn(s types.ServiceConfig) []string {

@@ -108,3 +108,12 @@ func TestAMountOfTheWholeRepositoryKeepsTheCiphertextsOfOtherGroups(t *testing.T
 	}
 	require.Equal(t, []string{"configs/c"}, withPlaintext)
 }
+
+func TestNoFailureQuotesADecryptedValue(t *testing.T) {
+	for _, rest := range []string{"ports: ['${PASSWORD}']}}", "mem_limit: '${PASSWORD}'}}", "expose: ['${PASSWORD}'], init: '${PASSWORD}'}}"} {
+		request := requestFor(t, project.Checkout{SOPSKeys: []byte(ofSOPS(t, "keys"))}, projectWithCiphertext(t, rest, ".env"))
+		failure := loadOffline(t, request).Failure
+		require.Contains(t, failure, project.Redacted, rest)
+		require.NotRegexp(t, "tulip|4471", failure, rest)
+	}
+}

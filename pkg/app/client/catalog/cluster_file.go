@@ -83,7 +83,7 @@ func checkKeys(r *document.Report, n *document.Node, known ...string) {
 
 // textOf reports a key without a value, which is more likely a slip than an empty text.
 func textOf(r *document.Report, n *document.Node) string {
-	if n.Kind == document.Null {
+	if n.Kind == document.Null || n.Name == "version" && n.Text == "" {
 		r.Errorf(n.At, "it has no value")
 	}
 	return r.Text(n)

@@ -56,6 +56,7 @@ func TestEachFaultOfTheClusterFileHasItsLine(t *testing.T) {
 		"nodes:\n  n1: {labels: {a: 'b,c=d'}}":            "invalid label",
 		"nodes:\n  n1: {labels: {corebox.io/name: n2}}":   "cannot set the label",
 		"nodes:\n  n1: {}\n  n1: {}":                      ":3:",
+		"os: {version: ''}":                               "it has no value",
 		"nodes: [n1]":                                     "expected a mapping",
 		"groups:":                                         "it has no entry",
 		"groups:\n  - {name: a}":                          "it needs a path",
