@@ -27,3 +27,13 @@ services: {job: {image: 127.0.0.1:5000/app:1, command: [sh, -c, echo ran], resta
 	n.says("nodectl group set --yes shop -f compose.yaml")
 	n.says("for i in 1 2 3; do box wait shop-job-1; box group compose boot; done; box wait shop-job-1; echo runs $(box logs shop-job-1 | wc -l)", "runs 2")
 }
+
+func TestARevertOfADeletionGetsTheImagesBack(t *testing.T) {
+	t.Parallel()
+	n := newLab(t, "role=shop").first
+	n.WriteFile("/compose.yaml", "x-corebox: {settle: 0s, timeout: 20s}\nservices: {web: {image: 127.0.0.1:5000/app:1, command: sleep 9999}}")
+	n.says("nodectl group set --yes shop -f compose.yaml")
+	n.sh("mkdir -p etc/corebox/health.d; printf '#!/bin/sh\\nbox ps -q | grep -q .\\n' >etc/corebox/health.d/web; chmod +x etc/corebox/health.d/web")
+	n.refuses("nodectl group delete --yes shop", "health check web")
+	n.says("box ps --format '{{.Names}}'", "shop-web-1")
+}

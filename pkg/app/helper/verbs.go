@@ -23,6 +23,7 @@ import (
 	"github.com/corebox-os/corebox/pkg/app/reconcile/observe"
 	"github.com/corebox-os/corebox/pkg/app/reconcile/spec"
 	"github.com/corebox-os/corebox/pkg/app/reconcile/state"
+	"github.com/corebox-os/corebox/pkg/app/supply"
 	"github.com/corebox-os/corebox/pkg/base/lists"
 	"github.com/corebox-os/corebox/pkg/box/entrance"
 	"github.com/corebox-os/corebox/pkg/box/projectdir"
@@ -141,7 +142,10 @@ func (n node) converge(ctx context.Context, e *engine.Engine, purpose spec.Purpo
 
 // revert also says what has become of a transaction that was open.
 func (n node) revert(ctx context.Context, e *engine.Engine) (v project.Verdict, err error) {
-	before, _ := e.Load() // converge reports a record that cannot be read
+	before, _ := e.Load()        // converge reports a record that cannot be read
+	if len(before.Images) == 0 { // a deletion has removed them
+		_ = supply.RestoreImages(ctx, e.Local) // converge reports an image that is still missing
+	}
 	v.Notes, err = n.converge(ctx, e, spec.Revert)
 	after, _ := e.Load()
 	if before.Transaction.IsOpen() && after.Transaction.Step == state.Undone {

@@ -52,6 +52,9 @@ func (p *planner) noteSuccessions() {
 				next.NewVolumes = append(next.NewVolumes, m.Target)
 			}
 		}
+		if len(next.Fills) > 0 && !old[0].Image.Is(s.Image) {
+			p.report.warnf(s.Name, "gets a new image together with a new volume, which is no transaction; after a failure, 'appctl salvage' brings back the files of its old container")
+		}
 		if !next.IsUpgrade && len(next.Fills) == 0 {
 			continue
 		}

@@ -1,6 +1,7 @@
 package decide
 
 import (
+	"fmt"
 	"slices"
 	"strings"
 	"testing"
@@ -89,4 +90,13 @@ func TestASiteWithoutDataIsWatchedIfItsApplicationHasSome(t *testing.T) {
 		f.Services[0].Image.ID = "2"
 		require.Equal(t, want, planOf(t, f).Record.Trial.Successions["web"].IsUpgrade)
 	}
+}
+
+func TestANewImageTogetherWithAFilledVolumeIsNamed(t *testing.T) {
+	f := trialOf(service("web", "/app/data=files"))
+	f.Services[0].Data = []string{"the volume files"}
+	runs(f, service("web"))
+	require.NotContains(t, fmt.Sprint(planOf(t, f).Problems), "no transaction")
+	f.Services[0] = upgraded(f.Services[0])
+	require.Contains(t, fmt.Sprint(planOf(t, f).Problems), "no transaction")
 }
