@@ -43,7 +43,7 @@ func (s *site) decryptedFiles() map[string]secret.Secret {
 
 func TestACommitsCiphertextBecomesASecretWhileItIsNeeded(t *testing.T) {
 	key, encrypted := ofSOPS(t, "keys"), ofSOPS(t, "app.env")
-	other, err := age.GenerateX25519Identity()
+	other, err := age.GenerateHybridIdentity()
 	require.NoError(t, err)
 	files := map[string]string{"a.bu": config("a", "1"), "web/web.container": container + "EnvironmentFile=web.env\n", "web/web.env": encrypted}
 	onSite(t, files, func(t *testing.T, s *site) {

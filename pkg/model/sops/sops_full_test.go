@@ -53,7 +53,7 @@ func TestWhatSOPSEncrypts(t *testing.T) {
 	}
 	identities, err := ParseKeys(read(t, "keys"))
 	require.NoError(t, err)
-	stranger, err := age.GenerateX25519Identity()
+	stranger, err := age.GenerateHybridIdentity()
 	require.NoError(t, err)
 	own := identities[0].(*age.X25519Identity).Recipient()
 

@@ -115,7 +115,7 @@ func TestAChangeWithoutTheKeyIsRefused(t *testing.T) {
 }
 
 func TestOnlyAnAgeKeyOfTheFileOpensIt(t *testing.T) {
-	other, err := age.GenerateX25519Identity()
+	other, err := age.GenerateHybridIdentity()
 	require.NoError(t, err)
 	_, _, err = Decrypt("app.env", read(t, "app.env"), []byte(other.String()))
 	require.ErrorIs(t, err, errOtherKey)
