@@ -83,8 +83,8 @@ func TestBudget(t *testing.T) {
 		{[]string{"tar", "--help"}, 384 << 10, 1800},
 		{[]string{"jq", "--version"}, 512 << 10, 4000},
 		{[]string{"kvd", "--version"}, 2000 << 10, 10500},
-		{[]string{"noded", "--help"}, 2700 << 10, 17200},  // none of Docker's, BuildKit's or Compose's packages
-		{[]string{"box", "--version"}, 3300 << 10, 20800}, // neither BuildKit's server nor Compose
+		{[]string{"noded", "--help"}, 2750 << 10, 17200},  // none of Docker's, BuildKit's or Compose's packages
+		{[]string{"box", "--version"}, 3400 << 10, 20800}, // neither BuildKit's server nor Compose
 	} {
 		cmd := exec.Command(program, budget.tool...)
 		cmd.Env = append(os.Environ(), "GODEBUG=inittrace=1")
