@@ -52,6 +52,7 @@ func TestTheRecordOfTheFirstFormatOpens(t *testing.T) {
 	require.NoError(t, json.Unmarshal(text, &old))
 	want := stored[Record](t, "record.json")
 	want.Settings.IsPaused, want.State.Attempt.IsAsked, want.State.Read, want.State.Results = false, false, "", nil
+	want.Settings.SOPSKey = ""
 	require.Equal(t, want, old)
 	require.Equal(t, "text", stored[Details](t, "details.json").Error)
 }
